@@ -8,8 +8,8 @@ from itertools import pairwise
 
 import numpy as np
 import numpy.typing as npt
-from numba import njit
 
+from index.kernel import kernel
 from index.slices import starts_of
 
 Int64s = npt.NDArray[np.int64]
@@ -118,7 +118,7 @@ def _wide(offsets: Offsets) -> Int64s:
     return wide
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def compare(a, a_start, a_stop, b, b_start, b_stop):  # type: ignore[no-untyped-def]
     """Return -1, 0 or 1 as bytes ``a[a_start:a_stop]`` stand before, equal or stand after ``b[b_start:b_stop]``."""
     common = min(a_stop - a_start, b_stop - b_start)
@@ -130,7 +130,7 @@ def compare(a, a_start, a_stop, b, b_start, b_stop):  # type: ignore[no-untyped-
     return 0 if excess == 0 else (-1 if excess < 0 else 1)
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _gather(data, starts, offsets, out):  # type: ignore[no-untyped-def]
     for row in range(len(starts)):
         source = starts[row] - offsets[row]
@@ -138,7 +138,7 @@ def _gather(data, starts, offsets, out):  # type: ignore[no-untyped-def]
             out[i] = data[source + i]
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _find(data, offsets, needles, needle_offsets, found):  # type: ignore[no-untyped-def]
     for n in range(len(found)):
         start, stop = needle_offsets[n], needle_offsets[n + 1]
@@ -158,7 +158,7 @@ def _find(data, offsets, needles, needle_offsets, found):  # type: ignore[no-unt
                 found[n] = low
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _ascending(data, offsets):  # type: ignore[no-untyped-def]
     for row in range(1, len(offsets) - 1):
         if compare(data, offsets[row - 1], offsets[row], data, offsets[row], offsets[row + 1]) >= 0:
@@ -166,7 +166,7 @@ def _ascending(data, offsets):  # type: ignore[no-untyped-def]
     return True
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _hash(data, offsets, out):  # type: ignore[no-untyped-def]
     """FNV-1a; a collision costs a comparison, never an answer."""
     for row in range(len(out)):

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 import numpy.typing as npt
-from numba import njit
 
 from index.byte_rows import ByteRows
+from index.kernel import kernel
 from index.numbers import NumberPairs
 from index.slices import places_of, starts_of
 from index.value_rows import value_rows
@@ -164,7 +164,7 @@ class EventBlock:
         return plain
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _fill_plain(offsets, term, weight, attribute, plain):  # type: ignore[no-untyped-def]
     """Write `EventBlock.plain`; an attribute's terms stand side by side in an event."""
     for event in range(len(plain)):

@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
-from numba import njit
 
 from index.byte_rows import ByteRows, Int64s, compare
+from index.kernel import kernel
 from index.matches import Matches
 
 _NO_INT32 = np.zeros(0, np.int32)
@@ -92,17 +92,17 @@ def merged_order(starts: Int64s, score: Int64s, ids: ByteRows, top: npt.NDArray[
     wanted = np.diff(starts, axis=1).sum(axis=0)
     wanted = np.where(top > 0, np.minimum(wanted, top), wanted)
     order = np.empty(int(wanted.sum()), np.int64)
-    _merge(starts, score, ids.data, ids.offsets, wanted, order)
+    _merge(starts, score, ids.data, ids.offsets, wanted, np.empty(len(starts), np.int64), order)
     return order
 
 
-@njit(cache=True, nogil=True)
-def _merge(starts, score, data, offsets, wanted, order):  # type: ignore[no-untyped-def]
+@kernel
+def _merge(starts, score, data, offsets, wanted, heads, order):  # type: ignore[no-untyped-def]
     """Each event takes the best of the segments' heads, as often as it wants."""
-    heads = np.empty(starts.shape[0], np.int64)
     out = 0
     for event in range(len(wanted)):
-        heads[:] = starts[:, event]
+        for k in range(len(heads)):
+            heads[k] = starts[k, event]
         for _ in range(wanted[event]):
             # wanted counts no more rows than there are, so some segment has a head left.
             best = -1
@@ -116,7 +116,7 @@ def _merge(starts, score, data, offsets, wanted, order):  # type: ignore[no-unty
             out += 1
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _precedes(score, data, offsets, a, b):  # type: ignore[no-untyped-def]
     if score[a] != score[b]:
         return score[a] > score[b]

@@ -1,43 +1,44 @@
 """The decorators of kernels: compiled, cached on disk, without the interpreter's lock and without counted references.
 
 Compiled functions count references to every array that they are given, by atomic additions, on entry and on return; for
-a function that runs once a record this costs several times what it does. A kernel allocates nothing and keeps nothing,
-and its caller holds the arrays, so it need not count. What runs once a record is compiled into its caller besides.
-Indices are compiled as they are, see `plain_indices.py`.
+a function that runs once a record this costs several times what it does. A `kernel` allocates nothing and keeps
+nothing, and its caller holds the arrays, so it need not count. What runs once a record is `inlined`, compiled into its
+caller. `compiling/README.md` tells what else differs from Numba's way.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cached_property
 from typing import Any
 
-from numba import njit
-from numba.core.caching import IndexDataCacheFile
+from numba import config
+from numba.core.registry import CPUDispatcher
 
-from index.plain_indices import KernelCompiler
+from index.compiling.bundles import bundle
+from index.compiling.kept import KernelCache
+from index.compiling.linking import linked_type
+from index.compiling.plain_indices import KernelCompiler
 
-
-class KernelFiles(IndexDataCacheFile):
-    """A kernel's files on disk, of which those that name modules or types of another version of the code are none."""
-
-    def _load_index(self):  # type: ignore[no-untyped-def]
-        try:
-            return super()._load_index()  # type: ignore[no-untyped-call]
-        except (ImportError, AttributeError):  # Numba reads what types they are for before it looks at the code's age
-            return {}
+__all__ = ["bundle", "inlined", "kernel"]
 
 
-def _decorator(**options: Any) -> Callable[[Callable[..., Any]], Any]:
-    compiled = njit(cache=True, nogil=True, _nrt=False, pipeline_class=KernelCompiler, **options)  # type: ignore[call-overload]
+class Kernel(CPUDispatcher):
+    """A function that is compiled and kept on disk when Python calls it, and only linked when a kernel does."""
 
-    def decorate(function: Callable[..., Any]) -> Any:
-        kernel = compiled(function)
-        if kernel is not function:  # as it is where nothing is compiled
-            kernel._cache._cache_file.__class__ = KernelFiles
-        return kernel
+    def __init__(self, function: Callable[..., Any], **options: bool) -> None:
+        options = {"nopython": True, "nogil": True, "_nrt": False, "no_cfunc_wrapper": True, **options}
+        super().__init__(function, targetoptions=options, pipeline_class=KernelCompiler)
+        self._cache = KernelCache(function)
 
-    return decorate
+    @cached_property
+    def _numba_type_(self) -> Any:
+        return linked_type(self)
 
 
-kernel = _decorator()
+def _decorator(**options: bool) -> Callable[[Callable[..., Any]], Any]:
+    return lambda function: function if config.DISABLE_JIT else Kernel(function, **options)  # type: ignore[attr-defined]
+
+
+kernel = _decorator(forceinline=False)
 inlined = _decorator(forceinline=True)

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 import numpy as np
 import numpy.typing as npt
-from numba import njit
 
 from index.byte_rows import ByteRows, compare
+from index.kernel import kernel
 
 Int32s = npt.NDArray[np.int32]
 Int64s = npt.NDArray[np.int64]
@@ -89,7 +89,7 @@ def _verified(
     return haystack[kept], needle[kept]
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _begins(data, start, stop, other, other_start, other_stop):  # type: ignore[no-untyped-def]
     """Return whether ``data[start:stop]`` begins ``other[other_start:other_stop]``."""
     if stop - start > other_stop - other_start:
@@ -100,7 +100,7 @@ def _begins(data, start, stop, other, other_start, other_stop):  # type: ignore[
     return True
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _parents(group, data, offsets, parent):  # type: ignore[no-untyped-def]
     for i in range(len(parent)):
         parent[i] = -1
@@ -113,7 +113,7 @@ def _parents(group, data, offsets, parent):  # type: ignore[no-untyped-def]
             k = parent[k]
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _last_not_above(low, high, data, offsets, texts, start, end, long):  # type: ignore[no-untyped-def]
     """Return the last needle from ``low`` on, before ``high``, that is not above a text; ``low - 1`` for none.
 
@@ -130,7 +130,7 @@ def _last_not_above(low, high, data, offsets, texts, start, end, long):  # type:
     return low - 1
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _find(texts, text_offsets, skip, first, stop, data, offsets, parent, met, found_text, found_needle, long):  # type: ignore[no-untyped-def]
     """Return how many pairs there are; those beyond the arrays are only counted.
 
@@ -161,7 +161,7 @@ def _find(texts, text_offsets, skip, first, stop, data, offsets, parent, met, fo
     return n
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _begin_alike(data, offsets, one, other, first, long):  # type: ignore[no-untyped-def]
     """Return whether two needles of a group are long, and the same as far as ``long`` bytes."""
     if one < first or offsets[one + 1] - offsets[one] <= long or offsets[other + 1] - offsets[other] <= long:

@@ -7,13 +7,11 @@ know.
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import platform
-from importlib.metadata import version
 from pathlib import Path
 
-import index
 from index import byte_rows
+from index.compiling.stamp import code_stamp
 
 
 def is_marked(engine: str) -> bool:
@@ -34,13 +32,8 @@ def _file(engine: str) -> Path:
 
 
 def _state() -> str:
-    """Return what compiled kernels depend on: their sources as Numba looks at them, versions, and the processor."""
+    """Return what compiled kernels depend on: their sources, versions, and the processor."""
     from llvmlite import binding
 
-    package = Path(index.__file__).parent
-    parts = [platform.python_version(), version("numba"), version("llvmlite"), binding.get_host_cpu_name()]
-    parts.append(binding.get_host_cpu_features().flatten())
-    for file in sorted(package.rglob("*.py")):
-        found = file.stat()
-        parts.append(f"{file.relative_to(package)} {found.st_mtime_ns} {found.st_size}")
-    return hashlib.sha256("\n".join(parts).encode()).hexdigest()
+    processor = binding.get_host_cpu_name(), binding.get_host_cpu_features().flatten()
+    return "\n".join([code_stamp(), platform.python_version(), *processor])

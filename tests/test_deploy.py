@@ -128,10 +128,11 @@ def test_kernels_are_kept_where_the_image_says_so(tmp_path: Path) -> None:
     """And the next process finds them."""
     environment = os.environ | {"NUMBA_CACHE_DIR": str(tmp_path / "numba")}
     program = "import numpy as np; from index.byte_rows import ByteRows; ByteRows.of([b'a']).take(np.array([0]))"
+    kept = set()
     for _ in range(2):
         subprocess.run([sys.executable, "-c", program], check=True, env=environment, cwd=ROOT)
-    kept = {path.name for path in (tmp_path / "numba").rglob("byte_rows._gather*")}
-    assert len(kept) == 2, "an index and one compiled form, not compiled again"
+        kept |= {(path, path.stat().st_mtime_ns) for path in (tmp_path / "numba").rglob("byte_rows._gather*")}
+    assert len(kept) == 1, "one compiled form, not compiled again"
 
 
 def test_the_published_port_is_where_the_settings_serve_metrics_and_the_health_check_asks() -> None:

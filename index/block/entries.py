@@ -7,9 +7,10 @@ from typing import NamedTuple
 import numpy as np
 
 from index.block.layout import Bools, Float64s, Int32s, Int64s
-from index.kernel import inlined, kernel
+from index.kernel import bundle, inlined, kernel
 
 
+@bundle
 class Entries(NamedTuple):
     """What of the events can score.
 

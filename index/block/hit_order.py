@@ -16,9 +16,10 @@ from index.block.layout import Int32s, Int64s
 from index.block.ordering import bits_of
 from index.block.owner_lists import Owners, list_of
 from index.block.turning import TOGETHER
-from index.kernel import kernel
+from index.kernel import bundle, kernel
 
 
+@bundle
 class Ordered(NamedTuple):
     """Hits by score falling and owner word rising, one an owner and score; one of several owners stands with each.
 

@@ -23,7 +23,7 @@ from index.block.prefetching import LINE, prefetch
 from index.block.records import place_of
 from index.block.score_classes import SPLIT, split
 from index.block.score_programs import clause_points
-from index.kernel import inlined, kernel
+from index.kernel import bundle, inlined, kernel
 
 Number = TypeVar("Number", np.int32, np.int64, np.uint64)
 
@@ -37,6 +37,7 @@ _ALIKE = 16
 """Among so many of a record's last scores an event's is looked for; one that is not there makes a hit of its own."""
 
 
+@bundle
 class Found(NamedTuple):
     """What a walk writes: a buffer of hits.
 
@@ -75,6 +76,7 @@ class Found(NamedTuple):
         self.owner[:n], self.points[:n], self.mask[:n] = other.owner[:n], other.points[:n], other.mask[:n]
 
 
+@bundle
 class Singles(NamedTuple):
     """Matches one by one: int32 event and owner word, int64 points."""
 
@@ -88,6 +90,7 @@ class Singles(NamedTuple):
         return cls(np.empty(size, np.int32), np.empty(size, np.int32), np.empty(size, np.int64))
 
 
+@bundle
 class Hits(NamedTuple):
     """Hits that are scored: owner, points and mask are those of `Found`."""
 

@@ -17,6 +17,7 @@ from index.arrays import Int64s as Int64s
 from index.arrays import UInt8s as UInt8s
 from index.arrays import UInt16s as UInt16s
 from index.arrays import UInt64s as UInt64s
+from index.kernel import bundle
 
 ALL = 0
 """The row of events that exist; subscriptions without an access set are posted under it."""
@@ -83,6 +84,7 @@ class Sizes(NamedTuple):
     """Frames that score programs need at most."""
 
 
+@bundle
 class RowArrays(NamedTuple):
     """How the masks of rows come about.
 
@@ -170,6 +172,7 @@ class TestArrays(NamedTuple):
     needle_parent: Int32s
 
 
+@bundle
 class PostingArrays(NamedTuple):
     """The posting lists: records by tier, access row p and second row q, best bounds first.
 

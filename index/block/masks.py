@@ -13,7 +13,7 @@ import numpy as np
 
 from index.block.layout import ALL, REACH, Int32s, Int64s, UInt64s
 from index.block.rank_tables import RankTables, joined, runs_of
-from index.kernel import kernel
+from index.kernel import bundle, kernel
 from index.lower_bound import lower_bound
 
 LAST_RANK = 2**31 - 2
@@ -44,6 +44,7 @@ class Marks(NamedTuple):
     test_row: Int32s
 
 
+@bundle
 class Chunk(NamedTuple):
     """Up to 64 W events at work.
 

@@ -12,9 +12,10 @@ from typing import NamedTuple
 import numpy as np
 
 from index.block.layout import Int32s, Int64s, PostingArrays, UInt8s
-from index.kernel import inlined, kernel
+from index.kernel import bundle, inlined, kernel
 
 
+@bundle
 class Owners(NamedTuple):
     """What kernels need to know of owners.
 

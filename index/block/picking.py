@@ -14,7 +14,7 @@ from index.block.bits import lowest_bit, ones
 from index.block.layout import Bools, Int32s, Int64s, UInt16s
 from index.block.selecting import list_words, select, select_near
 from index.block.streaming import write_lines, write_past
-from index.kernel import inlined, kernel
+from index.kernel import bundle, inlined, kernel
 
 SPARSE, SHORT, WHOLE = 0, 1, 2
 """How hits of a piece are picked: by the words that are not zero, by short numbers, or as they are."""
@@ -26,6 +26,7 @@ _TOGETHER = 32
 """So many words of hits are picked, then written: while the memory takes the lines the next words are picked."""
 
 
+@bundle
 class Near(NamedTuple):
     """Ordinals as short numbers: how far each hit's is from that of the first of its word of 64 hits.
 
@@ -54,6 +55,7 @@ class Near(NamedTuple):
         return bool(self.is_near[(piece[0] >> 6) + 1 : (piece[1] - 1) >> 6].all())
 
 
+@bundle
 class Room(NamedTuple):
     """Memory for a piece: int32 and int64 for an event's ordinals and scores and 64 more; int32 for its words."""
 

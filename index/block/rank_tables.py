@@ -13,13 +13,14 @@ from typing import NamedTuple
 import numpy as np
 
 from index.block.layout import Int32s, Int64s, UInt64s
-from index.kernel import inlined, kernel
+from index.kernel import bundle, inlined, kernel
 from index.slices import starts_of
 
 CELLS = 4
 """Guides a rank at hand: most cells have none then, so that a place is found without steps."""
 
 
+@bundle
 class RankTables(NamedTuple):
     """The ladders of a chunk.
 

@@ -18,7 +18,7 @@ from index.block.layout import Float64s, Int32s, Int64s
 from index.block.ordering import Runs
 from index.block.owner_slots import first_slot
 from index.block.surplus import Surplus, is_exact, of_marks
-from index.kernel import inlined, kernel
+from index.kernel import bundle, inlined, kernel
 from index.slices import starts_of
 
 RANK_LIMIT = 10_000
@@ -33,6 +33,7 @@ _EXACT = 2.0**52
 """Scores beyond this, in units, have no exact double; they do not raise ``need``."""
 
 
+@bundle
 class Best(NamedTuple):
     """What the events of a chunk hold.
 

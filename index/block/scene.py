@@ -8,8 +8,10 @@ from index.block.entries import Entries
 from index.block.layout import PostingArrays, RowArrays, ScoreArrays
 from index.block.masks import Chunk
 from index.block.workspace import Memory
+from index.kernel import bundle
 
 
+@bundle
 class Scene(NamedTuple):
     """A chunk before a segment.
 

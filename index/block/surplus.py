@@ -55,7 +55,7 @@ def limits(first, members, entries, postings, surplus):  # type: ignore[no-untyp
     An attribute with several values, where leaves list several, may give the sum of their weights, and rounds once
     for each. A negative weight can make much of a negative one, for which bounds allow nothing: no limit then.
     """
-    scale, slack, marked, whole = surplus
+    scale, slack, marked, whole = surplus.scale, surplus.slack, surplus.marked, surplus.whole
     row_attribute, sums = postings.row_attribute, postings.attribute_sums
     for event in range(members):
         total, values, last, held, begin = 0.0, 0, np.int64(-1), 0.0, entries.start[first + event]

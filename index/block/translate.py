@@ -7,7 +7,6 @@ from contextlib import suppress
 from typing import NamedTuple
 
 import numpy as np
-from numba import njit
 
 from index.arrays import group
 from index.block.arrangement import Arrangement, Order, Standing
@@ -195,7 +194,12 @@ class Translator:
         term, weight = np.empty(len(block.term), np.int32), np.empty(len(block.term))
         # only programs, and leaves that may get several weights, look terms up
         sorted_ = self._has_programs or isinstance(block, ExtendedBlock)
-        known = _known(marks, order, block.term_attribute, block.weight, sorted_, start, term, weight)
+        is_left = np.zeros(block.size, np.bool_)
+        known = _known(marks, order, block.term_attribute, block.weight, sorted_, start, term, weight, is_left)
+        for event in is_left.nonzero()[0].tolist():
+            own = slice(start[event], start[event + 1])
+            ascending = np.argsort(term[own], kind="stable")
+            term[own], weight[own] = term[own][ascending], weight[own][ascending]
         term, weight, plain = term[:known], weight[:known], block.plain[order]
         if not plain.all():
             plain = np.empty(block.size, np.bool_)
@@ -228,11 +232,12 @@ def _find_rows(  # type: ignore[no-untyped-def]
         term_row[term] = 1 + find_key(terms, of, keys, key_offsets[term], key_offsets[term + 1])
 
 
-@njit(cache=True, nogil=True)
-def _known(marks, order, term_attribute, block_weight, sorted_, start, term, weight):  # type: ignore[no-untyped-def]
+@kernel
+def _known(marks, order, term_attribute, block_weight, sorted_, start, term, weight, is_left):  # type: ignore[no-untyped-def]
     """Write what the segment knows of each event's entries; return how many there are.
 
     They ascend, and equal ones stay in their order, in events that have two values of an attribute, or everywhere.
+    Events that have too many to be sorted here are marked in ``is_left``.
     """
     n = 0
     for event in range(len(start) - 1):
@@ -245,12 +250,8 @@ def _known(marks, order, term_attribute, block_weight, sorted_, start, term, wei
                 term[n], weight[n], last = row - 1, block_weight[entry], attribute
                 n += 1
         start[event + 1] = n
-        if not several:
-            continue
-        if n - start[event] > _INSERTED:
-            ascending = np.argsort(term[start[event] : n], kind="mergesort")
-            term[start[event] : n] = term[start[event] : n][ascending]
-            weight[start[event] : n] = weight[start[event] : n][ascending]
+        is_left[event] = several and n - start[event] > _INSERTED
+        if not several or is_left[event]:
             continue
         for i in range(start[event] + 1, n):
             t, w, j = term[i], weight[i], i
@@ -261,7 +262,7 @@ def _known(marks, order, term_attribute, block_weight, sorted_, start, term, wei
     return n
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _rank_numbers(ladder, double, remainder, start, bound_double, bound_remainder, rank):  # type: ignore[no-untyped-def]
     """Among bounds with one nearest double the remainders decide."""
     for term in range(len(ladder)):
@@ -275,7 +276,7 @@ def _rank_numbers(ladder, double, remainder, start, bound_double, bound_remainde
         rank[term] = 2 * (i - first) + on_bound
 
 
-@njit(cache=True, nogil=True)
+@kernel
 def _rank_texts(ladder, ladder_base, data, offsets, start, bound_data, bound_offsets, rank):  # type: ignore[no-untyped-def]
     """A term's bytes begin with a letter for their kind, which no bound has."""
     for term in range(len(ladder)):

@@ -7,8 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parents[2]
 CONTRACT = ("tests/contract/test_engine_contract.py", "tests/contract/test_every_leaf.py")
 
@@ -24,13 +22,9 @@ def test_the_contract_holds_without_compilation() -> None:
     contract_run({"NUMBA_DISABLE_JIT": "1"}, "block-w2 and (oracles or dead or prefix or one or cases)", 10)
 
 
-def test_no_kernel_reads_or_writes_outside_its_arrays(request: pytest.FixtureRequest) -> None:
-    """Checked kernels have a cache of their own: the flag is no part of a cached kernel's name.
+def test_no_kernel_reads_or_writes_outside_its_arrays() -> None:
+    """Checked kernels are optimised less, and for masks of one width only, which spares most of the compiling.
 
-    They are optimised less, and for masks of one width only, which spares most of the minutes of compiling:
-    no kernel says one thing for one width and another for the next.
+    No kernel says one thing for one width and another for the next.
     """
-    cache = request.config.cache
-    assert cache is not None
-    environment = {"NUMBA_BOUNDSCHECK": "1", "NUMBA_OPT": "1", "NUMBA_CACHE_DIR": str(cache.mkdir("checked-kernels"))}
-    contract_run(environment, "block-w2 and not maps", 20)
+    contract_run({"NUMBA_BOUNDSCHECK": "1", "NUMBA_OPT": "1"}, "block-w2 and not maps", 20)

@@ -209,6 +209,8 @@ def test_no_file_is_changed_but_by_the_file_operations() -> None:
     for path in sorted(LIBRARY.rglob("*.py")):
         if path.name in ("files.py", "local_files.py", "remote_files.py", "failpoints.py"):
             continue
+        if path == LIBRARY / "compiling" / "kept.py":  # compiled kernels are no part of an index directory
+            continue
         for call in calls(path):
             name = call.func.attr if isinstance(call.func, ast.Attribute) else getattr(call.func, "id", "")
             owner = call.func.value if isinstance(call.func, ast.Attribute) else None

@@ -354,16 +354,16 @@ TestShardedIndexDirectory.settings = LIMITS
 SMALL_RUNS = {
     "uncompiled": ({"NUMBA_DISABLE_JIT": "1"}, "oracle", 20),
     "uncompiled, with the main engine": ({"NUMBA_DISABLE_JIT": "1"}, "block", 12),
-    "bounds checked": ({"NUMBA_BOUNDSCHECK": "1"}, "oracle", 20),
+    "bounds checked": ({"NUMBA_BOUNDSCHECK": "1", "NUMBA_OPT": "1"}, "oracle", 20),
 }
 
 
 @pytest.mark.parametrize(("variables", "machine", "examples"), SMALL_RUNS.values(), ids=SMALL_RUNS)
 def test_kernels_do_the_same_without_compilation_and_within_bounds(
-    variables: dict[str, str], machine: str, examples: int, tmp_path: Path
+    variables: dict[str, str], machine: str, examples: int
 ) -> None:
-    """Compiled code neither checks bounds nor wraps integers as NumPy does; the cache is not that of other tests."""
-    environment = os.environ | variables | {"NUMBA_CACHE_DIR": str(tmp_path), "PYTHONWARNINGS": "ignore"}
+    """Compiled code neither checks bounds nor wraps integers as NumPy does."""
+    environment = os.environ | variables | {"PYTHONWARNINGS": "ignore"}
     command = [sys.executable, "-m", "tests.index.small_machine", machine, str(examples)]
     root = Path(__file__).parents[2]
     result = subprocess.run(command, cwd=root, env=environment, capture_output=True, text=True, check=False)

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from numba import njit
 
-from index.plain_indices import KernelCompiler
+from index.compiling.plain_indices import KernelCompiler
 
 ROW = np.arange(5)
 TABLE = np.arange(15, dtype=np.int32).reshape(5, 3)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 import threading
@@ -12,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-import index
 from stream import kernel_cache, kernel_mark
 from stream.stop import Stop
 from tests.waiting import wait_for
@@ -52,9 +50,6 @@ def test_a_stop_ends_the_compiling_which_was_told(cold: Path, tmp_path: Path) ->
 def test_what_is_compiled_is_not_compiled_again_until_its_code_changes(
     cold: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    package = tmp_path / "package"
-    shutil.copytree(Path(index.__file__).parent, package, ignore=shutil.ignore_patterns("__pycache__"))
-    monkeypatch.setattr(index, "__file__", str(package / "__init__.py"))
     assert not kernel_mark.is_marked("block")
     kernel_mark.mark("block")
     said: list[str] = []
@@ -62,7 +57,7 @@ def test_what_is_compiled_is_not_compiled_again_until_its_code_changes(
     assert said == []
     assert not cold.exists()
     assert not kernel_mark.is_marked("counting"), "each engine has kernels of its own"
-    os.utime(package / "found.py", (1, 1))
+    monkeypatch.setattr(kernel_mark, "code_stamp", lambda: "of other sources")
     assert not kernel_mark.is_marked("block")
 
 
