@@ -128,6 +128,8 @@ def reader(settings: Settings, from_beginning: bool = False) -> Configuration:
         "enable.auto.commit": False,
         # Tells when the end of a partition is reached.
         "enable.partition.eof": True,
+        # The end is known when a fetch comes back empty, which by default takes half a second.
+        "fetch.wait.max.ms": 50,
     }
 
 

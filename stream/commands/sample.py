@@ -103,7 +103,7 @@ def _latest(settings: Settings, topic: str, size: int) -> list[Message]:
     starts = {partition: max(end - share, 0) for partition, end in ends.items()}
     behind: set[int | None] = {partition for partition, end in ends.items() if end > starts[partition]}
     found: list[Message] = []
-    consumer = Consumer(clients.reader(settings, from_beginning=True) | {"fetch.wait.max.ms": 50})
+    consumer = Consumer(clients.reader(settings, from_beginning=True))
     try:
         consumer.assign([TopicPartition(topic, partition, start) for partition, start in starts.items()])
         while behind and (record := consumer.poll(PATIENCE)) is not None:
