@@ -24,6 +24,9 @@ COMPILE = echo "tocsin: compiling the matching kernels, once, about a minute" >&
 # Each start of Spark in the tests is then some seconds shorter; "make demo" starts one only.
 ARCHIVE = echo "tocsin: archiving Spark's classes, once, half a minute" >&2 && $(BIN)/python -m stream.class_archive
 
+# Tests start hundreds of interpreters; where PYTHONDONTWRITEBYTECODE is set each would translate the sources anew.
+BYTECODE = $(BIN)/python -m compileall -q schemas index stream benchmarks
+
 .PHONY: help demo test check bench papers faults fuzz fuzz-matching golden docs lock clean java
 
 help:
@@ -75,6 +78,7 @@ $(VENV)/.has-demo: pyproject.toml requirements.lock
 
 $(VENV)/.has-dev: pyproject.toml requirements.lock
 	@sh deploy/environment.sh $(VENV) dev
+	@$(BYTECODE)
 	@$(COMPILE)
 	@$(ARCHIVE)
 	@touch $@ $(VENV)/.has-demo

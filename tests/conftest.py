@@ -60,6 +60,13 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
     return JobsFirst(config, log)
 
 
+@pytest.fixture(autouse=True, scope="module")
+def earlier_objects_frozen() -> None:
+    """Spare the garbage collector what earlier files have left for good, the compiler's objects above all."""
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(autouse=True)
 def process_as_before() -> Iterator[None]:
     """No test leaves its process, in which others follow, with another priority, folder, collector or signals."""
