@@ -1,13 +1,21 @@
-"""Bit counting that Numba does not offer: its machine instruction in compiled code, plain Python with the JIT off."""
+"""Words of bits: packed, and counted by the machine's instructions in compiled code, plain Python with the JIT off."""
 
 from __future__ import annotations
 
 import numpy as np
 from numba import types
 from numba.cpython.unsafe.numbers import trailing_zeros as _trailing_zeros
-from numba.extending import overload
+from numba.extending import intrinsic, overload
 
-from index.kernel import inlined
+from index.arrays import Bools, UInt64s
+
+
+def packed(truths: Bools, words: int) -> UInt64s:
+    """Return so many words whose bit i is truth i."""
+    bits = np.zeros(8 * words, np.uint8)
+    filled = np.packbits(truths, bitorder="little")
+    bits[: len(filled)] = filled
+    return bits.view(np.dtype("<u8")).astype(np.uint64, copy=False)
 
 
 def lowest_bit(word):  # type: ignore[no-untyped-def]
@@ -36,10 +44,16 @@ def _without_lowest(word):  # type: ignore[no-untyped-def]
     return None
 
 
-@inlined
-def ones(word):  # type: ignore[no-untyped-def]
-    """Return how many bits are set, by sums of neighbours, for which compilers put the machine's instruction."""
-    word = word - (word >> np.uint64(1) & np.uint64(0x5555555555555555))
-    word = (word & np.uint64(0x3333333333333333)) + (word >> np.uint64(2) & np.uint64(0x3333333333333333))
-    word = word + (word >> np.uint64(4)) & np.uint64(0x0F0F0F0F0F0F0F0F)
-    return word * np.uint64(0x0101010101010101) >> np.uint64(56)
+def ones(word: np.uint64) -> np.uint64:
+    """Return how many bits are set."""
+    return np.uint64(int(word).bit_count())
+
+
+@overload(ones)
+def _ones(word):  # type: ignore[no-untyped-def]
+    return (lambda word: _population(word)) if word == types.uint64 else None  # type: ignore[call-arg]
+
+
+@intrinsic
+def _population(_typing, word):  # type: ignore[no-untyped-def]
+    return word(word), lambda context, builder, signature, arguments: builder.ctpop(arguments[0])

@@ -6,6 +6,7 @@ import numpy as np
 import numpy.typing as npt
 
 from index.block.answers import Part, Rows
+from index.block.bits import packed
 from index.block.dealing import dealt
 from index.block.hits import Found, Hits, Singles, Tally, scatter, settle, tally
 from index.block.listing import listed
@@ -31,18 +32,16 @@ class Collected:
         Bool [events of the chunk]: which are plain, see `index.event_block.EventBlock.plain`.
     words
         How many words a mask has.
-    owners, some_dead
-        Who owns the records, and whether anybody is dead.
+    owners
+        Who owns the records.
     expected
         For so many hits there is room at once.
     """
 
-    def __init__(
-        self, first: int, plain: npt.NDArray[np.bool_], words: int, owners: Owners, some_dead: bool, expected: int
-    ) -> None:
+    def __init__(self, first: int, plain: npt.NDArray[np.bool_], words: int, owners: Owners, expected: int) -> None:
         self._first, self._events, self._lanes = first, len(plain), (0,) * words
-        self._owners, self._some_dead = owners, some_dead
-        self._plain = _mask(plain, words)
+        self._owners = owners
+        self._plain = packed(plain, words)
         self._hits, self._size, self._matches = Hits.of(words).with_room(0, expected), 0, 0
         self._dealer: Dealer | None = None
         # there has to be room for a whole buffer besides, and the hits of few events are mostly fewer
@@ -84,9 +83,7 @@ class Collected:
             self._is_direct = False
         self._hits = self._hits.with_room(self._size, self._size + n + counted.late)
         singles = Singles.of(counted.single)
-        self._size, count = settle(
-            self._lanes, n, self._plain, self._owners, scene, buffer, self._hits, self._size, singles
-        )
+        self._size, count = settle(self._lanes, n, self._plain, scene, buffer, self._hits, self._size, singles)
         self._deal(singles, count)
 
     def parts(self) -> list[Part]:
@@ -94,16 +91,18 @@ class Collected:
         found: list[Part] = []
         hits, size, owners = self._hits, self._size, self._owners
         owned = int(count_owners(hits.owner, size, owners.start)) if size else 0
-        if self._matches < MANY * owned:
-            singles = Singles.of(self._matches)
-            self._deal(singles, scatter(self._lanes, self._first, owners, hits, size, singles))
+        are_few = self._matches < MANY * owned
+        # long lists of owners are worth listing even for one event: 32 bits are sorted, and scores stay in runs
+        may_list = size > 0 and (not are_few or owned >= MANY * size)
+        if may_list and (part := listed(hits, size, self._matches, owned, owners, self._first, self._events)):
+            found.append(part)
+        elif are_few:
+            singles, events = Singles.of(self._matches), np.empty(64 * len(self._lanes), np.int64)
+            self._deal(singles, scatter(self._lanes, self._first, owners, hits, size, events, singles))
         elif size:
-            found.append(
-                listed(hits, size, self._matches, owned, owners, self._some_dead, self._first, self._events)
-                or dealt(hits, size, owned, owners, self._first, self._events)
-            )
+            found.append(dealt(hits, size, owned, owners, self._first, self._events))
         if self._dealer is not None:
-            found.append(Rows(arranged(len(owners.is_dead), [self._dealer.runs()]), self._first, self._events))
+            found.append(Rows(arranged(owners.subscriptions, [self._dealer.runs()]), self._first, self._events))
         return found
 
     def _deal(self, singles: Singles, count: int) -> None:
@@ -111,11 +110,3 @@ class Collected:
             if self._dealer is None:
                 self._dealer = Dealer(self._first, self._events)
             self._dealer.add(singles.event[:count], singles.owner[:count], singles.points[:count])
-
-
-def _mask(events: npt.NDArray[np.bool_], words: int) -> npt.NDArray[np.uint64]:
-    """Return a mask of so many words of the events that are true."""
-    bits = np.zeros(8 * words, np.uint8)
-    packed = np.packbits(events, bitorder="little")
-    bits[: len(packed)] = packed
-    return bits.view(np.dtype("<u8")).astype(np.uint64, copy=False)

@@ -19,15 +19,13 @@ from index.block.hits import Hits
 from index.block.lanes import load, store
 from index.block.layout import Int32s, Int64s, UInt64s
 from index.block.owner_lists import Owners
-from index.block.picking import SHORT, SPARSE, WHOLE, Near, Room, between, write_piece
+from index.block.picking import Near, Room, between, way_of, write_piece
+from index.block.selecting import has_short_way
 from index.block.turning import TOGETHER, turn_hits
 from index.kernel import kernel
 
 _TILE = 1 << 16
 """So many hits are written for all events, then the next: their owners stay in the cache meanwhile."""
-
-_BITS_EACH = 128
-"""An event that has fewer than one of so many hits, which is half a bit a word, is written another way."""
 
 _RUN = 1024
 """Hits of equal scores are written by themselves if that leaves so many of them together, on the average."""
@@ -72,11 +70,11 @@ class Dealt(NamedTuple):
     def write(self, places: Int64s, subscription: Int32s, score: Int64s) -> None:
         """See `index.block.answers.Part`."""
         room = Room.of(_TILE)
-        near = Near.of(self.ordinal)
-        is_sparse = self.counts.sum(axis=0) * _BITS_EACH < np.diff(self.bounds) * len(self.counts)
-        for stretch, sparse in zip(pairwise(self.bounds.tolist()), is_sparse.tolist(), strict=True):
+        near = Near.of(self.ordinal if has_short_way() else self.ordinal[:0])
+        densities = 64 * self.counts.mean(axis=0) / np.diff(self.bounds)
+        for stretch, bits in zip(pairwise(self.bounds.tolist()), densities.tolist(), strict=True):
             for piece in pairwise([*range(*stretch, _TILE), stretch[1]]):
-                way = SPARSE if sparse else SHORT if near.has(piece) else WHOLE
+                way = way_of(bits, near, piece)
                 write_piece(self.turned, piece, way, self.ordinal, near, self.points, room, places, subscription, score)
 
 
@@ -95,7 +93,7 @@ def dealt(hits: Hits, size: int, owned: int, owners: Owners, first: int, events:
     if owned > size:
         _part_lists(hits, size, owners)
     ordered = in_order(hits.owner[:size], hits.points[:size], owned, owners)
-    turned = _turned(hits.mask, ordered, events)
+    turned = _turned(hits.mask, ordered)
     bounds = stretches(ordered.points)
     if (len(bounds) - 2) * _RUN > len(ordered.points):
         bounds = bounds[[0, -1]]
@@ -130,19 +128,15 @@ def part_hits(lanes, order, owner, mask, seen):  # type: ignore[no-untyped-def]
             store(held | before, seen, 0)
 
 
-def _turned(mask: UInt64s, ordered: Ordered, events: int) -> UInt64s:
+def _turned(mask: UInt64s, ordered: Ordered) -> UInt64s:
     """Return the hits of each event, in order."""
     words, doubtful = words_of(len(ordered.owner)), ordered.doubtful
-    width = min(mask.shape[1], TOGETHER)
-    parts, used = mask.shape[1] // width, -(-events // (64 * width))
-    turned = pages.empty((64 * width * used, words), np.uint64)
+    width = mask.shape[1]
+    turned = pages.empty((64 * width, words), np.uint64)
     slots = np.full(1 << (2 * doubtful).bit_length() if doubtful else 0, -1, np.int64)
-    # squares are a line longer than they must be, which puts their rows into different sets of the cache
-    squares = pages.empty((TOGETHER, 64 + TOGETHER // width, width), np.uint64)
-    room = slots, squares, np.empty(64, np.int64)
-    for part in range(used):
-        rows = turned[64 * width * part : 64 * width * (part + 1)]
-        turn_hits((0,) * width, part, parts, ordered, mask.reshape(-1, width), *room, rows)
+    # squares are longer than they must be, which puts their rows into different sets of the cache
+    squares = pages.empty((TOGETHER, 64 + max(1, TOGETHER // width), width), np.uint64)
+    turn_hits((0,) * width, ordered, mask, slots, squares, np.empty(64, np.int64), turned)
     return turned
 
 
@@ -152,7 +146,9 @@ def count_bits(turned, bounds, counts):  # type: ignore[no-untyped-def]
     for event in range(len(counts)):
         for stretch in range(counts.shape[1]):
             first, stop = bounds[stretch], bounds[stretch + 1]
-            n = np.int64(0)
-            for word in range(first >> 6, (stop + 63) >> 6):
-                n += np.int64(ones(between(turned[event, word], word << 6, first, stop)))
+            n, last = np.uint64(0), (stop - 1) >> 6
+            for word in range(first >> 6, last + 1, max(1, last - (first >> 6))):
+                n += ones(between(turned[event, word], word << 6, first, stop))
+            for word in range((first >> 6) + 1, last):
+                n += ones(turned[event, word])
             counts[event, stretch] = n

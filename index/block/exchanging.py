@@ -12,9 +12,10 @@ from typing import Any
 import numpy as np
 from llvmlite import ir
 from numba import types
+from numba.core import cgutils
 from numba.extending import intrinsic, overload
 
-from index.block.instructions import address
+from index.block.instructions import address, has
 from index.kernel import inlined
 
 _ROWS = 8
@@ -67,17 +68,20 @@ def _in_registers(apart: int) -> Any:
 
     @intrinsic
     def in_registers(_typing, lanes, square, first):  # type: ignore[no-untyped-def]
-        row = ir.VectorType(ir.IntType(64), len(lanes))
+        # eight rows of more than a register each would not stay in the sixteen that there are without AVX-512
+        row = ir.VectorType(ir.IntType(64), min(len(lanes), 8 if has("avx512f") else 4))
 
         def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
-            places = [builder.add(arguments[2], ir.IntType(64)(i * apart)) for i in range(_ROWS)]
-            held = [address(context, builder, signature.args[1], arguments[1], [place], row) for place in places]
-            rows = [builder.load(pointer, align=8) for pointer in held]
-            for step, i in product(_STEPS, range(_ROWS)):
-                if not i & step:
-                    rows[i], rows[i + step] = _crossed(builder, rows[i], rows[i + step], step * apart)
-            for value, pointer in zip(rows, held, strict=True):
-                builder.store(value, pointer).align = 8
+            kind, array, number = signature.args[1], arguments[1], ir.IntType(64)
+            places = [builder.add(arguments[2], number(i * apart)) for i in range(_ROWS)]
+            with cgutils.for_range_slice(builder, number(0), number(len(lanes)), number(row.count)) as (column, _):
+                held = [address(context, builder, kind, array, [place, column], row) for place in places]
+                rows = [builder.load(pointer, align=8) for pointer in held]
+                for step, i in product(_STEPS, range(_ROWS)):
+                    if not i & step:
+                        rows[i], rows[i + step] = _crossed(builder, rows[i], rows[i + step], step * apart)
+                for value, pointer in zip(rows, held, strict=True):
+                    builder.store(value, pointer).align = 8
             return context.get_dummy_value()
 
         return types.void(lanes, square, first), generate
@@ -87,7 +91,6 @@ def _in_registers(apart: int) -> Any:
 
 def _crossed(builder: Any, here: Any, there: Any, bits: int) -> tuple[Any, Any]:
     """Return two rows with bits exchanged."""
-    low, high, shift = (ir.Constant(here.type, [word] * here.type.count) for word in (_low(bits), ~_low(bits), bits))
-    lower = builder.or_(builder.and_(here, low), builder.shl(builder.and_(there, low), shift))
-    upper = builder.or_(builder.and_(builder.lshr(here, shift), low), builder.and_(there, high))
-    return lower, upper
+    low, shift = (ir.Constant(here.type, [word] * here.type.count) for word in (_low(bits), bits))
+    differ = builder.and_(builder.xor(builder.lshr(here, shift), there), low)
+    return builder.xor(here, builder.shl(differ, shift)), builder.xor(there, differ)

@@ -14,7 +14,7 @@ import numpy as np
 from index.block import pages
 from index.block.layout import Int32s, Int64s
 from index.block.ordering import bits_of
-from index.block.owner_lists import Owners, list_of
+from index.block.owner_lists import Owners, is_dead, list_of
 from index.block.turning import TOGETHER
 from index.kernel import bundle, kernel
 
@@ -50,7 +50,7 @@ def in_order(word: Int32s, points: Int64s, owned: int, owners: Owners) -> Ordere
 
     No event has two hits of one list any more, so that its owners do not count as having other clauses.
     """
-    size, owner_bits, place = len(word), (2 * len(owners.is_dead)).bit_length(), len(word).bit_length()
+    size, owner_bits, place = len(word), (2 * owners.subscriptions).bit_length(), len(word).bit_length()
     best, width, shift = bits_of(points, size)
     if width + owner_bits + place > 63:
         return _in_order_apart(word, points, owned, owners)
@@ -68,16 +68,28 @@ def _in_order_apart(word: Int32s, points: Int64s, owned: int, owners: Owners) ->
     """Do the same where scores are so far apart that no integer tells them and the rest."""
     hit, own = np.empty(owned, np.int32), np.empty(owned, np.int32)
     n = write_owners(word, owners, hit, own)
-    order = np.lexsort((own[:n], ~points[hit[:n]]))
+    order = _stable_order(own[:n].astype(np.int64))
+    order = order[_stable_order(~points[hit[order]])]
     hit, own = hit[order], own[order]
+    got = points[hit]
     is_first = np.ones(n, np.bool_)
-    is_first[1:] = (own[1:] != own[:-1]) | (points[hit[1:]] != points[hit[:-1]])
+    is_first[1:] = (own[1:] != own[:-1]) | (got[1:] != got[:-1])
     first = np.flatnonzero(is_first)
     size, room = len(first), 64 * words_of(len(first))
     owner, score = pages.empty(room, np.int32), pages.empty(room, np.int64)
-    owner[:size], score[:size] = own[first], points[hit[first]]
+    owner[:size], score[:size] = own[first], got[first]
     begin = np.append(first, n).astype(np.int32)
     return Ordered(hit, begin, owner[:size], score[:size], int(np.count_nonzero(owner[:size] & 1)))
+
+
+def _stable_order(numbers: Int64s) -> Int64s:
+    """Return what a stable ``argsort`` does; a number and its place in one integer are sorted several times as fast."""
+    place, least = len(numbers).bit_length(), int(numbers.min(initial=0))
+    if (int(numbers.max(initial=0)) - least).bit_length() + place > 63:
+        return np.argsort(numbers, kind="stable")
+    key = (numbers - least) << place | np.arange(len(numbers))
+    key.sort()
+    return key & (1 << place) - 1
 
 
 @kernel
@@ -99,7 +111,7 @@ def pack(word, points, owners, best, shift, owner_bits, place, key):  # type: ig
         first, stop = list_of(word[i], owners.start)
         for j in range(first, stop):
             own = np.int64(owners.listed[j] & ~1)
-            if not owners.is_dead[own >> 1]:
+            if not is_dead(own, owners):
                 key[n] = (far | own) << place | i
                 n += 1
     return n
@@ -139,7 +151,7 @@ def write_owners(word, owners, hit, owner):  # type: ignore[no-untyped-def]
             first, stop = list_of(word[i], owners.start)
         for j in range(first, stop):
             own = np.int64(word[i]) if word[i] >= 0 else np.int64(owners.listed[j] & ~1)
-            if word[i] >= 0 or not owners.is_dead[own >> 1]:
+            if word[i] >= 0 or not is_dead(own, owners):
                 hit[n], owner[n] = i, own
                 n += 1
     return n

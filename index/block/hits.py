@@ -13,16 +13,15 @@ import numpy as np
 import numpy.typing as npt
 
 from index.block import pages
-from index.block.bits import lowest_bit, ones
-from index.block.lanes import load, some, store
+from index.block.lanes import count, everywhere, load, some, store
 from index.block.layout import NO_MATCH, Int32s, Int64s, UInt64s
-from index.block.literal_points import literal_points
 from index.block.masks import derive
-from index.block.owner_lists import first_owner, list_of, owners_of
+from index.block.members import list_members
+from index.block.owner_lists import is_dead, list_of, owners_of
 from index.block.prefetching import LINE, prefetch
 from index.block.records import place_of
 from index.block.score_classes import SPLIT, split
-from index.block.score_programs import clause_points
+from index.block.scoring import score
 from index.kernel import bundle, inlined, kernel
 
 Number = TypeVar("Number", np.int32, np.int64, np.uint64)
@@ -142,67 +141,50 @@ def tally(lanes, n, plain, owners, found):  # type: ignore[no-untyped-def]
     """Return the fields of `Tally` for the first ``n`` hits; ``plain`` is uint64 [W]."""
     late, single, total = np.int64(0), np.int64(0), np.int64(0)
     for i in range(n):
-        ours, others = np.uint64(0), np.uint64(0)
-        for x in range(len(lanes)):
-            ours += ones(found.mask[i, x] & plain[x])
-            others += ones(found.mask[i, x] & ~plain[x])
-        each = owners_of(found.owner[i], owners.start)
-        single += np.int64(others) * each
-        total += np.int64(ours + others) * each
-        if not found.known[i]:
-            late += np.int64(ours)
+        mask, each = load(lanes, found.mask, i), owners_of(found.owner[i], owners.start)
+        unplain = mask & ~load(lanes, plain, 0)
+        events, others = count(mask), count(unplain) if some(unplain) else 0
+        single += others * each
+        total += events * each
+        late += 0 if found.known[i] else events - others
     return late, single, total
 
 
 @kernel
-def settle(lanes, n, plain, owners, scene, found, hits, size, singles):  # type: ignore[no-untyped-def]
+def settle(lanes, n, plain, scene, found, hits, size, singles):  # type: ignore[no-untyped-def]
     """Append the first ``n`` hits, scored, to ``hits``, which has ``size``, and matches to ``singles``.
 
     Returns
     -------
-    size, count
+    size, written
         How many hits and how many single matches there are then.
     """
-    count = 0
+    memory, owners, written = scene.memory, scene.owners, 0
     for i in range(n):
-        _fetch_ahead(i, n, scene.scores, found)
+        _fetch_ahead(i, n, scene, found)
         if found.known[i]:
             size += _keep(lanes, i, plain, found, hits, size)
         elif _split(lanes, i, plain, scene, found):
-            size = _keep_classes(lanes, found.owner[i], scene.memory.classes, hits, size)
+            size = _keep_classes(lanes, found.owner[i], memory.classes, hits, size)
         else:
             begin = size
-            for x in range(len(lanes)):
-                bits = found.mask[i, x] & plain[x]
-                while bits != np.uint64(0):
-                    low = bits & (~bits + np.uint64(1))
-                    bits ^= low
-                    local = 64 * x + lowest_bit(low)  # type: ignore[no-untyped-call]
-                    got = _points(local, i, scene, found)
-                    if got != NO_MATCH:
-                        size = _gather(lanes, found.owner[i], got, x, low, hits, begin, size)
-        for x in range(len(lanes)):
-            bits = found.mask[i, x] & ~plain[x]
-            while bits != np.uint64(0):
-                local = 64 * x + lowest_bit(bits)  # type: ignore[no-untyped-call]
-                bits &= bits - np.uint64(1)
-                got = _points(local, i, scene, found)
-                if got != NO_MATCH:
-                    count = _put(scene.first + local, found.owner[i], got, owners, singles, count)
-    return size, count
+            for k in range(_score(lanes, i, load(lanes, plain, 0), scene, found)):
+                if memory.points[k] != NO_MATCH:
+                    size = _gather(lanes, found.owner[i], memory.points[k], memory.scored[k], hits, begin, size)
+        for k in range(_score(lanes, i, ~load(lanes, plain, 0), scene, found)):
+            if memory.points[k] != NO_MATCH:
+                event = scene.first + memory.scored[k]
+                written = _put(event, found.owner[i], memory.points[k], owners, singles, written)
+    return size, written
 
 
 @kernel
-def scatter(lanes, base, owners, hits, size, singles):  # type: ignore[no-untyped-def]
-    """Write the first ``size`` hits as single matches."""
+def scatter(lanes, base, owners, hits, size, events, singles):  # type: ignore[no-untyped-def]
+    """Write the first ``size`` hits as single matches; ``events``, int64 [64 W], is memory to work with."""
     n = 0
     for i in range(size):
-        for x in range(len(lanes)):
-            bits = hits.mask[i, x]
-            while bits != np.uint64(0):
-                event = base + 64 * x + lowest_bit(bits)  # type: ignore[no-untyped-call]
-                bits &= bits - np.uint64(1)
-                n = _put(event, hits.owner[i], hits.points[i], owners, singles, n)
+        for k in range(list_members(lanes, hits.mask[i], events)):
+            n = _put(base + events[k], hits.owner[i], hits.points[i], owners, singles, n)
     return n
 
 
@@ -214,15 +196,17 @@ def _put(event, word, points, owners, singles, n):  # type: ignore[no-untyped-de
         return n + 1
     first, stop = list_of(word, owners.start)
     for i in range(first, stop):
-        if not owners.is_dead[owners.listed[i] >> 1]:
+        if not is_dead(owners.listed[i], owners):
             singles.event[n], singles.owner[n], singles.points[n] = event, owners.listed[i], points
             n += 1
     return n
 
 
 @inlined
-def _fetch_ahead(i, n, scores, found):  # type: ignore[no-untyped-def]
+def _fetch_ahead(i, n, scene, found):  # type: ignore[no-untyped-def]
     """Begin to fetch by what later hits score."""
+    scores = scene.scores
+    prefetch(scene.postings.words, found.word[min(i + _AHEAD, n - 1)])  # type: ignore[no-untyped-call]
     later, soon = found.clause[min(i + 2 * _AHEAD, n - 1)], found.clause[min(i + _AHEAD, n - 1)]
     if later >= 0:
         prefetch(scores.score_start, later)  # type: ignore[no-untyped-call]
@@ -250,10 +234,7 @@ def _split(lanes, i, plain, scene, found):  # type: ignore[no-untyped-def]
         return False
     memory = scene.memory
     store(load(lanes, found.mask, i) & load(lanes, plain, 0), memory.start, 0)
-    count = np.uint64(0)
-    for x in range(len(lanes)):
-        count += ones(memory.start[x])
-    if count < np.uint64(MANY_SCORED):
+    if count(load(lanes, memory.start, 0)) < MANY_SCORED:
         return False
     row = np.int64(0)
     while row >= 0:
@@ -276,31 +257,26 @@ def _keep_classes(lanes, owner, classes, hits, size):  # type: ignore[no-untyped
 
 
 @inlined
-def _gather(lanes, owner, got, x, bit, hits, begin, size):  # type: ignore[no-untyped-def]
+def _gather(lanes, owner, got, event, hits, begin, size):  # type: ignore[no-untyped-def]
     """Add an event to the record's hit of this score, or begin one; the record's hits begin at ``begin``."""
     at = max(begin, size - _ALIKE)
     while at < size and hits.points[at] != got:
         at += 1
     if at == size:
         hits.owner[at], hits.points[at] = owner, got
-        for y in range(len(lanes)):
-            hits.mask[at, y] = np.uint64(0)
+        store(everywhere(lanes, 0), hits.mask, at)
         size += 1
-    hits.mask[at, x] |= bit
+    hits.mask[at, event >> 6] |= np.uint64(1) << np.uint64(event & 63)
     return size
 
 
 @inlined
-def _points(local, i, scene, found):  # type: ignore[no-untyped-def]
-    """Return what an event gets from hit ``i``."""
-    postings, scores, memory = scene.postings, scene.scores, scene.memory
-    clause = found.clause[i]
-    if clause >= 0:
-        return clause_points(
-            scene.first + local, scene.first, clause, scene.chunk, scene.rows, scores, scene.entries, memory.frames
-        )
-    row, second = memory.live_row[found.group[i]], postings.group_second[memory.live_group[found.group[i]]]
-    points = literal_points(local, place_of(found.record[i], row, second, np.int64(found.word[i]), postings), scene)
-    if len(scores.owner_points):
-        points += scores.owner_points[first_owner(found.owner[i], postings) >> 1]
-    return points
+def _score(lanes, i, among, scene, found):  # type: ignore[no-untyped-def]
+    """List hit ``i``'s events among some in ``memory.scored``, what they get in ``memory.points``; return how many."""
+    postings, memory = scene.postings, scene.memory
+    store(load(lanes, found.mask, i) & among, memory.start, 0)
+    n = list_members(lanes, memory.start, memory.scored)
+    if n:
+        row, second = memory.live_row[found.group[i]], postings.group_second[memory.live_group[found.group[i]]]
+        score(n, place_of(np.int64(found.record[i]), row, second, np.int64(found.word[i]), postings), scene)
+    return n

@@ -1,4 +1,4 @@
-"""What the modules of machine instructions share in writing LLVM's code: where an item lies, a vector of one value."""
+"""What the modules of machine instructions share in writing LLVM's code: features, addresses, vectors of one value."""
 
 from __future__ import annotations
 
@@ -6,8 +6,16 @@ from collections.abc import Sequence
 from typing import Any
 
 from llvmlite import ir
-from numba import types
+from numba import config, types
 from numba.core import cgutils
+from numba.core.codegen import get_host_cpu_features
+
+
+def has(feature: str) -> bool:
+    """Return whether code is compiled for a processor with a feature, as LLVM calls it."""
+    known = config.CPU_FEATURES  # type: ignore[attr-defined]
+    known = get_host_cpu_features() if known is None else known
+    return f"+{feature}" in known.split(",")
 
 
 def address(context: Any, builder: Any, kind: types.Array, array: Any, place: Sequence[Any], item: ir.Type) -> Any:

@@ -23,7 +23,9 @@ Lanes = Sequence[int]
 """W numbers; compiled, a tuple, whose length is part of its type."""
 
 Place = SupportsIndex | tuple[SupportsIndex, ...]
-"""What stands in brackets behind an array for the row that is a mask; 0 for an array that is one."""
+"""The indices of a mask's first word in an array; the last may be left out where it is 0."""
+
+_WORD = ir.IntType(64)
 
 
 class Vector(types.Type):
@@ -41,18 +43,25 @@ class _Model(models.PrimitiveModel):
 
 
 def _shape(kind: Vector) -> ir.VectorType:
-    return ir.VectorType(ir.IntType(64), kind.words)
+    return ir.VectorType(_WORD, kind.words)
 
 
 def load(lanes: Lanes, array: UInt64s, place: Place) -> UInt64s:
     """Return a mask of an array; ``lanes`` says of how many words."""
-    mask: UInt64s = (array[place] if array.ndim > 1 else array).copy()
+    mask: UInt64s = _at(array, place, len(lanes)).copy()
     return mask
 
 
 def store(mask: UInt64s, array: UInt64s, place: Place) -> None:
     """Write a mask to an array."""
-    array[place if array.ndim > 1 else slice(None)] = mask
+    _at(array, place, len(mask))[:] = mask
+
+
+def _at(array: UInt64s, place: Place, words: int) -> UInt64s:
+    given = place if isinstance(place, tuple) else (place,)
+    *row, first = map(operator.index, (*given, 0)[: array.ndim])
+    found: UInt64s = array[tuple(row)][first : first + words]
+    return found
 
 
 def everywhere(lanes: Lanes, word: SupportsIndex) -> UInt64s:
@@ -63,6 +72,16 @@ def everywhere(lanes: Lanes, word: SupportsIndex) -> UInt64s:
 def some(mask: UInt64s) -> bool:
     """Return whether a mask has a bit."""
     return bool(mask.any())
+
+
+def count(mask: UInt64s) -> int:
+    """Return how many bits a mask has."""
+    return int(np.bitwise_count(mask).sum())
+
+
+def occupied(mask: UInt64s) -> np.uint64:
+    """Return a bit for each word of a mask that is not zero."""
+    return np.uint64(sum(1 << x for x in np.flatnonzero(mask).tolist()))
 
 
 @overload(load)
@@ -83,6 +102,16 @@ def _everywhere(lanes, word):  # type: ignore[no-untyped-def]
 @overload(some)
 def _some(mask):  # type: ignore[no-untyped-def]
     return lambda mask: _is_any(mask)  # type: ignore[call-arg]
+
+
+@overload(count)
+def _count(mask):  # type: ignore[no-untyped-def]
+    return lambda mask: _bits(mask)  # type: ignore[call-arg]
+
+
+@overload(occupied)
+def _occupied(mask):  # type: ignore[no-untyped-def]
+    return lambda mask: _words(mask)  # type: ignore[call-arg]
 
 
 @overload(operator.and_)
@@ -146,14 +175,37 @@ def _fill(_typing, lanes, word):  # type: ignore[no-untyped-def]
     return kind(lanes, word), generate
 
 
+def _call(builder: Any, name: str, result: ir.Type, mask: Any) -> Any:
+    """Return what one of LLVM's functions makes of a mask."""
+    shape = ir.FunctionType(result, [mask.type])
+    return builder.call(
+        cgutils.get_or_insert_function(builder.module, shape, f"llvm.{name}.v{mask.type.count}i64"), [mask]
+    )
+
+
 @intrinsic
 def _is_any(_typing, mask):  # type: ignore[no-untyped-def]
     def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
-        held = builder.icmp_unsigned("!=", arguments[0], ir.Constant(_shape(mask), None))
-        bits = builder.bitcast(held, ir.IntType(mask.words))
-        return builder.icmp_unsigned("!=", bits, ir.Constant(bits.type, 0))
+        return builder.icmp_unsigned("!=", _call(builder, "vector.reduce.or", _WORD, arguments[0]), _WORD(0))
 
     return types.boolean(mask), generate
+
+
+@intrinsic
+def _bits(_typing, mask):  # type: ignore[no-untyped-def]
+    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+        return _call(builder, "vector.reduce.add", _WORD, _call(builder, "ctpop", _shape(mask), arguments[0]))
+
+    return types.int64(mask), generate
+
+
+@intrinsic
+def _words(_typing, mask):  # type: ignore[no-untyped-def]
+    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+        held = builder.icmp_unsigned("!=", arguments[0], ir.Constant(_shape(mask), None))
+        return builder.zext(builder.bitcast(held, ir.IntType(mask.words)), _WORD)
+
+    return types.uint64(mask), generate
 
 
 def _instruction(name: str, arity: int) -> Callable[..., Any]:

@@ -17,7 +17,7 @@ from index.block.answers import Classes, stretches
 from index.block.bits import lowest_bit
 from index.block.hits import Hits
 from index.block.layout import Int32s, Int64s, UInt64s
-from index.block.owner_lists import Owners, list_of
+from index.block.owner_lists import Owners, is_dead, list_of
 from index.kernel import inlined, kernel
 
 _SORTED_BIT, _SORTED = 0.17, -0.35
@@ -47,8 +47,8 @@ class Listed(NamedTuple):
         int32 [hits], uint64 [hits, W]: as in `index.block.hits.Hits`, by score falling.
     bounds, points
         int64 [scores + 1], int64 [scores]: where the hits of each score begin, and the score.
-    owners, some_dead
-        Who the owners are, and whether any is dead.
+    owners
+        Who the owners are.
     counts
         int64 [events, scores]: how many matches each event has with each score.
     """
@@ -59,7 +59,6 @@ class Listed(NamedTuple):
     bounds: Int64s
     points: Int64s
     owners: Owners
-    some_dead: bool
     counts: Int64s
 
     @property
@@ -71,24 +70,22 @@ class Listed(NamedTuple):
         """See `index.block.answers.Part`."""
         for (low, high), points in zip(pairwise(self.bounds.tolist()), self.points.tolist(), strict=True):
             begin = places.tolist()
-            write_lists(self.owner[low:high], self.mask[low:high], self.owners, self.some_dead, places, subscription)
+            write_lists(self.owner[low:high], self.mask[low:high], self.owners, places, subscription)
             for start, stop in zip(begin, places.tolist(), strict=True):
                 subscription[start:stop].sort()
                 if len(score):
                     score[start:stop] = points
 
 
-def listed(
-    hits: Hits, size: int, matches: int, owned: int, owners: Owners, some_dead: bool, first: int, events: int
-) -> Listed | None:
+def listed(hits: Hits, size: int, matches: int, owned: int, owners: Owners, first: int, events: int) -> Listed | None:
     """Return the matches of a chunk's plain events if that takes less than to deal them, else None.
 
     Parameters
     ----------
     hits, size, matches
         The hits, how many of them are written, and how many matches they are.
-    owned, owners, some_dead
-        How many owners they have, dead ones included; who these are, and whether anybody is dead.
+    owned, owners
+        How many owners they have, dead ones included; who these are.
     first, events
         The chunk's first event, and how many it has.
     """
@@ -102,8 +99,8 @@ def listed(
     owner, mask = hits.owner[order], hits.mask[order]
     counts = np.zeros((len(bounds) - 1, events), np.int64)
     for score, (low, high) in enumerate(pairwise(bounds.tolist())):
-        count_lists(owner[low:high], mask[low:high], owners, some_dead, counts[score])
-    return Listed(first, owner, mask, bounds, points[bounds[:-1]], owners, some_dead, counts.T.copy())
+        count_lists(owner[low:high], mask[low:high], owners, counts[score])
+    return Listed(first, owner, mask, bounds, points[bounds[:-1]], owners, counts.T.copy())
 
 
 def is_less(matches: int, owned: int, events: int, words: int) -> bool:
@@ -129,15 +126,15 @@ def _are_single(owner: Int32s, owners: Owners) -> bool:
 
 
 @kernel
-def count_lists(owner, mask, owners, some_dead, sizes):  # type: ignore[no-untyped-def]
+def count_lists(owner, mask, owners, sizes):  # type: ignore[no-untyped-def]
     """Add up how many owners alive the hits of each event have."""
     for i in range(len(owner)):
         each = np.int64(1)
         if owner[i] < 0:
             first, stop = list_of(owner[i], owners.start)
             each = stop - first
-            for j in range(first, stop if some_dead else first):
-                each -= np.int64(owners.is_dead[owners.listed[j] >> 1])
+            for j in range(first, stop if len(owners.dead) else first):
+                each -= np.int64(is_dead(owners.listed[j], owners))
         for x in range(mask.shape[1]):
             bits = mask[i, x]
             while bits != np.uint64(0):
@@ -146,7 +143,7 @@ def count_lists(owner, mask, owners, some_dead, sizes):  # type: ignore[no-untyp
 
 
 @kernel
-def write_lists(owner, mask, owners, some_dead, places, subscription):  # type: ignore[no-untyped-def]
+def write_lists(owner, mask, owners, places, subscription):  # type: ignore[no-untyped-def]
     """Write the owners of each event's hits one behind the other, from its place on, and move the place."""
     for i in range(len(owner)):
         for x in range(mask.shape[1]):
@@ -154,23 +151,22 @@ def write_lists(owner, mask, owners, some_dead, places, subscription):  # type: 
             while bits != np.uint64(0):
                 event = 64 * x + lowest_bit(bits)  # type: ignore[no-untyped-call]
                 bits &= bits - np.uint64(1)
-                places[event] = _append(owner[i], owners, some_dead, subscription, places[event])
+                places[event] = _append(owner[i], owners, subscription, places[event])
 
 
 @inlined
-def _append(word, owners, some_dead, subscription, place):  # type: ignore[no-untyped-def]
+def _append(word, owners, subscription, place):  # type: ignore[no-untyped-def]
     """Write who owns a hit, the dead ones of a list left out, from a place on; return where they end."""
     if word >= 0:
         subscription[place] = word >> 1
         return place + 1
     first, stop = list_of(word, owners.start)
-    if not some_dead:
+    if len(owners.dead) == 0:
         for j in range(stop - first):
             subscription[place + j] = owners.listed[first + j] >> 1
         return place + stop - first
     for j in range(first, stop):
-        own = owners.listed[j] >> 1
-        if not owners.is_dead[own]:
-            subscription[place] = own
+        if not is_dead(owners.listed[j], owners):
+            subscription[place] = owners.listed[j] >> 1
             place += 1
     return place

@@ -9,9 +9,6 @@ from index.kernel import inlined, kernel
 from index.lower_bound import lower_bound
 from schemas.values import SCORE_SCALE
 
-SEVERAL = -(2**63)
-"""No score: an attribute has several values, which `_linear_points` sees to."""
-
 
 @inlined
 def plain_points(at, postings, memory):  # type: ignore[no-untyped-def]
@@ -25,39 +22,24 @@ def plain_points(at, postings, memory):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def literal_points(local, at, scene):  # type: ignore[no-untyped-def]
-    """Return what any event gets from a record of literals that it satisfies, without the priority."""
-    points = _single_points(local, at, scene.postings, scene.memory)
-    if points == SEVERAL:
-        points = _linear_points(
-            scene.first + local, at, scene.postings, scene.memory, scene.entries, scene.rows, scene.chunk.first_in
-        )
-    return points
+def add_literal_points(events, n, at, scene, points):  # type: ignore[no-untyped-def]
+    """Add to ``points`` what the first ``n`` of any events get from it; the record is read once for all of them."""
+    tail, i = at.end, at.k - 2
+    while i < at.end:
+        row, factor, i, tail = _next_weighted(i, tail, at, scene.postings, scene.memory)
+        if factor != 0.0:
+            attribute = scene.postings.row_attribute[row]
+            for k in range(n):
+                points[k] += _term(events[k], row, attribute, factor, scene)
 
 
 @inlined
-def _single_points(local, at, postings, memory):  # type: ignore[no-untyped-def]
-    """Return what `literal_points` does, or `SEVERAL` when an attribute has several values."""
-    total, tail, i = np.int64(0), at.end, at.k - 2
-    while i < at.end:
-        row, factor, i, tail = _next_weighted(i, tail, at, postings, memory)
-        if factor != 0.0:
-            term = memory.weight[postings.row_attribute[row], local] * factor
-            if term != term:
-                return np.int64(SEVERAL)
-            total += np.int64(np.rint(term * SCORE_SCALE))
-    return total
-
-
-@kernel
-def _linear_points(event, at, postings, memory, entries, rows, first_in):  # type: ignore[no-untyped-def]
-    """Return the same term by term, as it is where attributes have several values."""
-    total, tail, i = np.int64(0), at.end, at.k - 2
-    while i < at.end:
-        row, factor, i, tail = _next_weighted(i, tail, at, postings, memory)
-        if factor != 0.0:
-            total += _entries_points(event, row, factor, entries, rows, first_in)
-    return total
+def _term(local, row, attribute, factor, scene):  # type: ignore[no-untyped-def]
+    """Return what a literal of this weight gets from an event that satisfies it."""
+    weight = scene.memory.weight[attribute, local]
+    if weight != weight:  # the attribute has several values
+        return _entries_points(scene.first + local, row, factor, scene.entries, scene.rows, scene.chunk.first_in)
+    return np.int64(np.rint(weight * factor * SCORE_SCALE))
 
 
 @kernel

@@ -23,7 +23,6 @@ from index.block.scene import Scene
 from index.block.spans import CHOSEN, Span, Words, fitting, spans
 from index.block.translate import Translator, View
 from index.block.workspace import Memory, Workspace
-from index.dead_marks import DeadMarks
 from index.engine import Parts, TooManyMatches
 from index.event_block import EventBlock
 from index.floors import NO_FLOOR
@@ -84,9 +83,9 @@ class BlockMatcher:
         self._scores = group(ScoreArrays, parts)
         self._translator = Translator(parts)
         self._memory = Workspace(self._sizes, self._rows, self.postings, attributes, self._translator.ladders)
-        self._owners = Owners.of(self.postings, self._memory.is_dead)
+        self._owners = Owners(self.postings.owner_list_start, self.postings.owner_list, self.count)
         self._words = words
-        self._dead_marks = DeadMarks(self._memory.is_dead)
+        self._dead: npt.NDArray[np.uint32] | None = None
         self._room: int | None = None
         self._expected = 0
 
@@ -103,7 +102,8 @@ class BlockMatcher:
         floor: Int64s | None = None,
     ) -> Matches:
         """Match every event of the block; see `index.engine.BoundedMatcher.match`."""
-        self._dead_marks.bury(dead)
+        if dead is not self._dead:  # a reader gives one array while its version lasts
+            self._owners, self._dead = self._owners.without(dead), dead
         self._room = None if most is None or block.size < 2 else most
         few = (block.top > 0) & (block.top <= RANK_LIMIT)
         if few.all() or not few.any():
@@ -212,14 +212,14 @@ class BlockMatcher:
         return int(groups)
 
     def _scene(self, view: View, span: Span, marked: Marked) -> Scene:
-        arrays = self._rows, self.postings, self._scores
+        arrays = self._rows, self.postings, self._scores, self._owners
         return Scene(span.first, marked.chunk, *arrays, view.entries, marked.memory)
 
     def _all(self, view: View, span: Span) -> list[Part]:
         """Return all matches of a span."""
         marked, found = self._mark(view, span), self._memory.found(span.words)
         plain = view.entries.plain[span.first : span.stop]
-        collected = Collected(span.first, plain, span.words, self._owners, self._dead_marks.some, self._expected)
+        collected = Collected(span.first, plain, span.words, self._owners, self._expected)
         scene = self._scene(view, span, marked)
         groups = 0
         for tier in range(len(self.postings.tier_bound)):

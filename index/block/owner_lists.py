@@ -10,8 +10,10 @@ from __future__ import annotations
 from typing import NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 
-from index.block.layout import Int32s, Int64s, PostingArrays, UInt8s
+from index.block.bits import packed
+from index.block.layout import Int32s, Int64s, UInt64s
 from index.kernel import bundle, inlined, kernel
 
 
@@ -23,18 +25,31 @@ class Owners(NamedTuple):
     ----------
     start, listed
         int64 [lists + 1], int32: ``owner_list_start`` and ``owner_list`` of `index.block.layout.PostingArrays`.
-    is_dead
-        uint8 [subscriptions].
+    subscriptions
+        How many there are, dead ones included.
+    dead
+        uint64, a bit for each subscription; no word at all while nobody is dead. It is asked at random for every hit:
+        bytes would not stay in the cache, and took up to a third of a walk's time.
     """
 
     start: Int64s
     listed: Int32s
-    is_dead: UInt8s
+    subscriptions: int
+    dead: UInt64s = np.zeros(0, np.uint64)
 
-    @classmethod
-    def of(cls, postings: PostingArrays, is_dead: UInt8s) -> Owners:
-        """Return the owners of these postings."""
-        return cls(postings.owner_list_start, postings.owner_list, is_dead)
+    def without(self, dead: npt.NDArray[np.uint32] | None) -> Owners:
+        """Return the same owners, of whom these ordinals are dead and no others."""
+        if dead is None or not len(dead):
+            return Owners(self.start, self.listed, self.subscriptions)
+        marked = np.zeros(self.subscriptions, np.bool_)
+        marked[dead] = True
+        return self._replace(dead=packed(marked, -(-self.subscriptions // 64)))
+
+
+@inlined
+def is_dead(word, owners):  # type: ignore[no-untyped-def]
+    """Return whether the one owner of a word that is not negative is dead."""
+    return len(owners.dead) > 0 and owners.dead[word >> 7] >> np.uint64(word >> 1 & 63) & np.uint64(1) != np.uint64(0)
 
 
 @inlined
@@ -46,9 +61,9 @@ def first_owner(word, postings):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def has_live_owner(word, is_dead):  # type: ignore[no-untyped-def]
+def has_live_owner(word, owners):  # type: ignore[no-untyped-def]
     """Return whether some owner may be alive; those of a list are asked one by one when they are written."""
-    return word < 0 or not is_dead[word >> 1]
+    return word < 0 or not is_dead(word, owners)
 
 
 @inlined

@@ -1,7 +1,7 @@
 """Writes what each event has of some hits in order: their ordinals, and their scores where these differ.
 
 Words of 64 hits are read one after the other. Where an event has few hits only words that are not zero are looked at;
-elsewhere ordinals are picked as short numbers, where these can say them.
+elsewhere ordinals are picked as short numbers, where these can say them and the processor gains by it.
 """
 
 from __future__ import annotations
@@ -10,14 +10,20 @@ from typing import NamedTuple
 
 import numpy as np
 
-from index.block.bits import lowest_bit, ones
+from index.block.bits import lowest_bit, ones, without_lowest
 from index.block.layout import Bools, Int32s, Int64s, UInt16s
-from index.block.selecting import list_words, select, select_near
+from index.block.selecting import has_short_way, list_words, select, select_near
 from index.block.streaming import write_lines, write_past
 from index.kernel import bundle, inlined, kernel
 
 SPARSE, SHORT, WHOLE = 0, 1, 2
 """How hits of a piece are picked: by the words that are not zero, by short numbers, or as they are."""
+
+_FEW_BITS, _FEW_BITS_SHORT = 3.0, 0.5
+"""Words of fewer bits are picked bit by bit; where the processor picks short numbers, a whole word takes less."""
+
+_UNASKED = 4
+"""So many values of such a word are written without asking whether it has them."""
 
 _FAR = 1 << 16
 """What no short number says."""
@@ -67,6 +73,13 @@ class Room(NamedTuple):
     def of(cls, hits: int) -> Room:
         """Return room for pieces of at most so many hits."""
         return cls(np.empty(hits + 64, np.int32), np.empty(hits + 64, np.int64), np.empty(hits // 64 + 9, np.int32))
+
+
+def way_of(bits: float, near: Near, piece: tuple[int, int]) -> int:
+    """Return how to pick the hits of a piece, of which an event has so many bits a word on the average."""
+    if not has_short_way():
+        return SPARSE if bits < _FEW_BITS else WHOLE
+    return SPARSE if bits < _FEW_BITS_SHORT else SHORT if near.has(piece) else WHOLE
 
 
 @inlined
@@ -163,7 +176,7 @@ def _pick_short(turned, event, first, stop, ordinal, near, room, out, place):  #
 
 @inlined
 def _pick_sparse(turned, event, first, stop, values, words, out):  # type: ignore[no-untyped-def]
-    """Do the same where most words are zero, and most others have one bit, of which nothing is guessed."""
+    """Do the same where many words are zero, and most others have few bits."""
     word, last, n = first >> 6, (stop - 1) >> 6, np.int64(0)
     n = _append(values, word << 6, between(turned[event, word], word << 6, first, stop), out, n)
     some = list_words(turned, event, word + 1, last, words, 0)  # type: ignore[no-untyped-call]
@@ -177,8 +190,11 @@ def _pick_sparse(turned, event, first, stop, values, words, out):  # type: ignor
 
 @inlined
 def _append(values, place, bits, out, n):  # type: ignore[no-untyped-def]
-    """Do what `select` does; where the word has one bit at most, nothing is guessed."""
-    if ones(bits) < np.uint64(2):
-        out[n] = values[place + (lowest_bit(bits) & 63)]  # type: ignore[no-untyped-call]
-        return n + np.int64(ones(bits))
-    return select(values, place, bits, out, n)  # type: ignore[no-untyped-call]
+    """Do what `select` does; where the word has few bits, nothing is guessed."""
+    end = n + np.int64(ones(bits))
+    if end - n > _UNASKED:
+        return select(values, place, bits, out, n)  # type: ignore[no-untyped-call]
+    for i in range(_UNASKED):
+        out[n + i] = values[place + (lowest_bit(bits) & 63)]  # type: ignore[no-untyped-call]
+        bits = without_lowest(bits)  # type: ignore[no-untyped-call]
+    return end

@@ -11,6 +11,7 @@ from numba import types
 from numba.extending import intrinsic, overload
 
 from index.block.instructions import address
+from index.kernel import inlined
 
 LINE = 16
 """So many int32s are fetched together."""
@@ -18,6 +19,13 @@ LINE = 16
 
 def prefetch(array, row):  # type: ignore[no-untyped-def]
     """Begin to fetch the start of a row, whose number is not below 0 and at most that of the array's end."""
+
+
+@inlined
+def prefetch_mask(lanes, masks, row):  # type: ignore[no-untyped-def]
+    """Begin to fetch all lines of one of the masks, uint64 [rows, W]."""
+    for word in range(0, len(lanes), LINE // 2):
+        prefetch(masks[row], word)  # type: ignore[no-untyped-call]
 
 
 @overload(prefetch)

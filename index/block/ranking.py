@@ -96,7 +96,7 @@ def too_late(need, last, bound, owner):  # type: ignore[no-untyped-def]
 
     Nor can any that stands behind it in its group, where bounds fall, and owners rise among equal bounds.
     """
-    return need > bound or (need == bound and owner > last)
+    return (need > bound) | ((need == bound) & (owner > last))
 
 
 @inlined
@@ -172,7 +172,7 @@ def _to_heap(best, event, wanted, owner, points):  # type: ignore[no-untyped-def
 @kernel
 def _worse(points, owner, other_points, other_owner):  # type: ignore[no-untyped-def]
     """Owner words are in the order of subscriptions."""
-    return points < other_points or (points == other_points and owner > other_owner)
+    return (points < other_points) | ((points == other_points) & (owner > other_owner))
 
 
 @kernel
@@ -227,15 +227,10 @@ def _cut(best, event):  # type: ignore[no-untyped-def]
     """Drop an owner's lower scores, then all but the best wanted; raise the need when there are so many."""
     start, wanted = best.start[event], best.wanted[event]
     size = _distinct(best, start, best.size[event])
-    if size > wanted:
-        _select(best, start, start + size - 1, start + wanted - 1)
-        size = wanted
-    best.size[event] = size
-    if size == wanted:
-        worst = start
-        for place in range(start + 1, start + size):
-            if _worse(best.points[place], best.owner[place], best.points[worst], best.owner[worst]):
-                worst = place
+    best.size[event] = min(size, wanted)
+    if size >= wanted:
+        worst = start + wanted - 1
+        _select(best, start, start + size - 1, worst)
         _raise(best, event, best.points[worst], best.owner[worst])
 
 
@@ -272,23 +267,32 @@ def _distinct(best, start, size):  # type: ignore[no-untyped-def]
 
 @kernel
 def _select(best, low, high, middle):  # type: ignore[no-untyped-def]
-    """Order just so far that what stands up to ``middle`` is better than what follows: quickselect."""
+    """Put at ``middle`` the match that belongs there, and the better ones before it: quickselect."""
     while low < high:
-        pivot_points, pivot = best.points[(low + high) >> 1], best.owner[(low + high) >> 1]
-        i, j = low, high
-        while i <= j:
-            while _worse(pivot_points, pivot, best.points[i], best.owner[i]):
-                i += 1
-            while _worse(best.points[j], best.owner[j], pivot_points, pivot):
-                j -= 1
-            if i <= j:
-                best.owner[i], best.owner[j] = best.owner[j], best.owner[i]
-                best.points[i], best.points[j] = best.points[j], best.points[i]
-                i += 1
-                j -= 1
-        if middle <= j:
-            high = j
-        elif middle >= i:
-            low = i
-        else:
-            return
+        place = _partition(best, low, high, (low + high) >> 1)
+        if place <= middle:
+            low = place + 1
+        if place >= middle:
+            high = place - 1
+
+
+@inlined
+def _partition(best, low, high, pivot):  # type: ignore[no-untyped-def]
+    """Move what is better than the match at ``pivot`` before it, the rest behind; return where it stands then.
+
+    No two matches are equal. Each is exchanged whichever side it belongs to, since that cannot be guessed.
+    """
+    points, owner, place = best.points[pivot], best.owner[pivot], low
+    _exchange(best, pivot, high)
+    for i in range(low, high):
+        is_better = _worse(points, owner, best.points[i], best.owner[i])
+        _exchange(best, i, place)
+        place += np.int64(is_better)
+    _exchange(best, place, high)
+    return place
+
+
+@inlined
+def _exchange(best, i, j):  # type: ignore[no-untyped-def]
+    best.owner[i], best.owner[j] = best.owner[j], best.owner[i]
+    best.points[i], best.points[j] = best.points[j], best.points[i]

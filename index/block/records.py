@@ -44,6 +44,12 @@ EMPTY = -2
 FILTER_BITS = 2**14
 """The most bits of a filter: 2 KiB, so that those of 512 events stay in the second cache."""
 
+FILTER_GAP = 8
+"""Unused words behind each filter: a power of two apart, one row's bits of all events would evict each other."""
+
+_LINE = (0,) * 8
+"""The lanes of a line of the cache; filters are whole lines."""
+
 _SPECIAL = LAZY | INTERVAL | NEGATED
 """Literals of which a filter alone says nothing."""
 
@@ -134,7 +140,7 @@ def spread(filters, masks, touched, n):  # type: ignore[no-untyped-def]
 
     Ranges that have postings are among them: words that name those do not ask the mask.
     """
-    places = np.int64(filters.shape[1] - 1)
+    places = np.int64(filters.shape[1] - FILTER_GAP - 1)
     for i in range(-1, n):
         row = np.int64(0) if i < 0 else np.int64(touched[i])
         place = (row >> 6) & places
@@ -179,7 +185,7 @@ def _bit(event, word, words, k, chunk, memory):  # type: ignore[no-untyped-def]
     ask = word & LAZY != 0
     bit = np.uint64(1)
     if not ask:
-        places = np.int64(memory.filters.shape[1] - 1)
+        places = np.int64(memory.filters.shape[1] - FILTER_GAP - 1)
         bit = memory.filters[event, (row >> 6) & places] >> np.uint64(row & 63) & np.uint64(1)
         ask = bit != np.uint64(0) and not memory.exact
     if ask:
@@ -197,11 +203,11 @@ def screen(n, records, memory):  # type: ignore[no-untyped-def]
         return np.int64(-1)
     filters, listed = memory.filters, memory.few
     last = np.int64(len(filters) - 1)
-    for place in range(filters.shape[1]):
-        filters[last, place] = filters[listed[0], place]
-    for i in range(1, n):
-        for place in range(filters.shape[1]):
-            filters[last, place] |= filters[listed[i], place]
+    for place in range(0, filters.shape[1] - FILTER_GAP, len(_LINE)):
+        union = everywhere(_LINE, 0)
+        for i in range(n):
+            union = union | load(_LINE, filters, (listed[i], place))
+        store(union, filters, (last, place))
     return last
 
 
@@ -213,7 +219,7 @@ def unrefused(record, stop, word, heads, words, filter_):  # type: ignore[no-unt
     Most records end so; what else there is to a literal is seen to by `one` and `many`. A kernel of its own, not
     inlined: amid the arrays of its callers the few that it reads do not stay in registers.
     """
-    places, last_word = np.int64(len(filter_) - 1), len(words) - 1
+    places, last_word = np.int64(len(filter_) - FILTER_GAP - 1), len(words) - 1
     while record < stop:
         prefetch(words, min(word + _AHEAD, last_word))  # type: ignore[no-untyped-call]
         _, k, end, behind = size_of(np.int64(heads[record]), words, word)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from index.block.entries import Entries
 from index.block.layout import PostingArrays, RowArrays, ScoreArrays
 from index.block.masks import Chunk
+from index.block.owner_lists import Owners
 from index.block.workspace import Memory
 from index.kernel import bundle
 
@@ -21,7 +22,7 @@ class Scene(NamedTuple):
         The chunk's first event.
     chunk
         Its events, as masks.
-    rows, postings, scores
+    rows, postings, scores, owners
         The segment.
     entries
         What the events bring that scores.
@@ -34,5 +35,6 @@ class Scene(NamedTuple):
     rows: RowArrays
     postings: PostingArrays
     scores: ScoreArrays
+    owners: Owners
     entries: Entries
     memory: Memory

@@ -6,30 +6,36 @@ import numpy as np
 
 from index.block.layout import ADD, CLOSE, NO_MATCH, OPEN_AND, SHARE, SUM
 from index.block.masks import derive
+from index.block.prefetching import prefetch
 from index.kernel import inlined, kernel
 from index.lower_bound import lower_bound
 from schemas.values import SCORE_SCALE
 
+_SHORT_LEAF = 8
+"""The masks of so many terms are asked one by one, which needs no guess; among more an event's terms are searched."""
 
-@kernel
-def clause_points(event, base, clause, chunk, rows, scores, entries, frames):  # type: ignore[no-untyped-def]
-    """Return the score of a clause that the event satisfies, the priority included, or `NO_MATCH`."""
-    owner = scores.clause_owner[clause]
-    total = scores.owner_points[owner] if len(scores.owner_points) else np.int64(0)
+
+@inlined
+def clause_points(local, clause, priority, scene):  # type: ignore[no-untyped-def]
+    """Return the score of a clause that an event of the chunk satisfies, or `NO_MATCH`.
+
+    ``priority`` is not read for a plain event: what is fixed for these includes it.
+    """
+    scores, total = scene.scores, priority
     first, stop = scores.score_start[clause], scores.score_start[clause + 1]
-    if entries.plain[event]:
+    if scene.entries.plain[scene.first + local]:
         stop = first + scores.score_plain[clause]
         total = scores.clause_points[clause]
     scoring = scores.clause_scoring[clause]
     if scoring == SUM:
         for k in range(first, stop):
-            total += _leaf(scores.score_program[k], event, entries, scores)
+            total += _leaf(scores.score_program[k], local, scene)
         return total
     if scoring == SHARE:
         needed, possible = two_words(scores.score_program, first), two_words(scores.score_program, first + 2)
-        points = _run(event, base, first + 4, stop, chunk, rows, scores, entries, frames)
+        points = _run(local, first + 4, stop, scene)
         return np.int64(NO_MATCH) if points < needed else total + _share(points, possible)
-    return total + _run(event, base, first, stop, chunk, rows, scores, entries, frames)
+    return total + _run(local, first, stop, scene)
 
 
 @inlined
@@ -45,18 +51,18 @@ def _share(points, possible):  # type: ignore[no-untyped-def]
     return whole + (2 * rest > possible or (2 * rest == possible and whole & 1 == 1))
 
 
-@inlined
-def _run(event, base, first, stop, chunk, rows, scores, entries, frames):  # type: ignore[no-untyped-def]
+@kernel
+def _run(local, first, stop, scene):  # type: ignore[no-untyped-def]
     """Return what the program from word ``first`` on gives the event; rows that it reads are derived first."""
     while True:
-        row, points = _tree(event, event - base, first, stop, chunk, scores, entries, frames)
+        row, points = _tree(local, first, stop, scene)
         if row < 0:
             return points
-        derive(row, chunk, rows)
+        derive(row, scene.chunk, scene.rows)
 
 
 @inlined
-def _tree(event, bit, k, stop, chunk, scores, entries, frames):  # type: ignore[no-untyped-def]
+def _tree(local, k, stop, scene):  # type: ignore[no-untyped-def]
     """Run a score program from word ``k`` on; frame 0 is the clause itself, an AND that is true.
 
     Returns
@@ -64,7 +70,7 @@ def _tree(event, bit, k, stop, chunk, scores, entries, frames):  # type: ignore[
     row, points
         A row that must be derived before the program can be run, or -1; what the event gets.
     """
-    program, depth = scores.score_program, 0
+    chunk, frames, program, depth = scene.chunk, scene.memory.frames, scene.scores.score_program, 0
     _open(0, True, frames)
     while k < stop:
         word = program[k]
@@ -72,10 +78,10 @@ def _tree(event, bit, k, stop, chunk, scores, entries, frames):  # type: ignore[
             row = np.int64(word >> 1)
             if row >= chunk.first_in and chunk.stamp[row] != chunk.epoch:
                 return row, np.int64(0)
-            held = (chunk.masks[row, bit >> 6] >> np.uint64(bit & 63)) & np.uint64(1)
+            held = (chunk.masks[row, local >> 6] >> np.uint64(local & 63)) & np.uint64(1)
             truth, leaf, total = (held != np.uint64(0)) != ((word & 1) != 0), program[k + 1], np.int64(0)
             if truth and leaf >= 0:
-                total = _leaf(leaf, event, entries, scores)
+                total = _leaf(leaf, local, scene)
             k += 2
         elif word == ADD:
             truth, total = True, two_words(program, k + 1)
@@ -117,19 +123,34 @@ def _give(depth, truth, total, frames):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _leaf(leaf, event, entries, scores):  # type: ignore[no-untyped-def]
-    """Return the sum over the event's terms that the leaf lists; both are ascending.
+def _leaf(leaf, local, scene):  # type: ignore[no-untyped-def]
+    """Return the sum over the event's terms that the leaf lists.
 
     ``np.rint`` rounds half to even, after one rounding of the product: `schemas.values.score_term`. A plain event that
     satisfies the leaf has one term of it, so of a leaf with one weight nothing else need be known.
     """
-    j, j_stop = scores.leaf_start[leaf], scores.leaf_start[leaf + 1]
-    total = np.int64(0)
-    if j == j_stop:
-        return total
-    if entries.plain[event] and scores.leaf_even[leaf]:
-        return np.int64(np.rint(scores.leaf_weight[j] * SCORE_SCALE))
-    i_stop = entries.start[event + 1]
+    scores, event = scene.scores, scene.first + local
+    first, stop, plain = scores.leaf_start[leaf], scores.leaf_start[leaf + 1], scene.entries.plain[event]
+    if first == stop:
+        return np.int64(0)
+    if plain and scores.leaf_even[leaf]:
+        return np.int64(np.rint(scores.leaf_weight[first] * SCORE_SCALE))
+    prefetch(scores.leaf_weight, first)  # type: ignore[no-untyped-call]
+    weight = 1.0 if plain else scene.memory.weight[scene.postings.row_attribute[1 + scores.leaf_term[first]], local]
+    if weight != weight or stop - first > _SHORT_LEAF:
+        return _searched(first, stop, event, scene.entries, scores)
+    # the event has one of the terms at most; without any, the weight may be left over from another chunk
+    met = np.int64(-1)
+    for j in range(first, stop):
+        held = scene.chunk.masks[1 + scores.leaf_term[j], local >> 6] >> np.uint64(local & 63) & np.uint64(1)
+        met = max(met, np.int64(held) * (j + 1) - 1)
+    return np.int64(np.rint(weight * scores.leaf_weight[met] * SCORE_SCALE)) if met >= 0 else np.int64(0)
+
+
+@kernel
+def _searched(j, j_stop, event, entries, scores):  # type: ignore[no-untyped-def]
+    """Return that sum for the terms of leaves from ``j`` to ``j_stop``; they ascend, as the event's do."""
+    total, i_stop = np.int64(0), entries.start[event + 1]
     i = lower_bound(entries.term, entries.start[event], i_stop, scores.leaf_term[j])
     while i < i_stop and j < j_stop and entries.term[i] <= scores.leaf_term[j_stop - 1]:
         term = entries.term[i]

@@ -3,28 +3,25 @@
 AVX-512 can move the marked items of a register together. Numbers of 16 and 32 bits are picked by their places: the
 bytes 0 to 63 are compressed by the word, and a register of numbers at a time is fetched by what is left, so that a word
 of up to sixteen bits, or of 32 where the numbers are short, is written at once: it takes 2 ns, or 1.6. Numbers of 64
-bits, and all where only registers of numbers can be compressed, take 3 ns a word. Other processors take them one by
-one: each bit takes 0.6 ns, and a word's last one a guess that fails. Which words of a row are not zero is listed eight
-at a time, without a guess.
+bits, and all where only registers of numbers can be compressed, take 3 ns a word. AVX2 does that by a table, with
+registers half as long. Other processors take them one by one: each bit takes 0.6 ns, and a word's last one a guess that
+fails. Which words of a row are not zero is listed eight at a time, without a guess.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import cache
 from typing import Any
 
 import numpy as np
 from llvmlite import ir
-from numba import config, types
+from numba import types
 from numba.core import cgutils
-from numba.core.codegen import get_host_cpu_features
 from numba.extending import intrinsic, overload
 
 from index.block.bits import lowest_bit, without_lowest
-from index.block.instructions import address, spread
-
-_REGISTER = 512
-"""Bits."""
+from index.block.instructions import address, has, spread
 
 _NUMBERS = 16
 """So many numbers of 32 bits has a register."""
@@ -99,29 +96,23 @@ def list_words(words, row, first, stop, out, n):  # type: ignore[no-untyped-def]
     return n
 
 
-def has(feature: str) -> bool:
-    """Return whether code is compiled for a processor with a feature, as LLVM calls it."""
-    known = config.CPU_FEATURES  # type: ignore[attr-defined]
-    known = get_host_cpu_features() if known is None else known
-    return f"+{feature}" in known.split(",")
+@cache
+def has_short_way() -> bool:
+    """Return whether `select_near` is faster than `select` on this processor."""
+    return has("avx512vbmi2") and has("avx512bw")
 
 
 @overload(select)
 def _select(values, first, bits, out, n):  # type: ignore[no-untyped-def]
-    width = values.dtype.bitwidth
-    lanes = _REGISTER // width
-
     def by_places(values, first, bits, out, n):  # type: ignore[no-untyped-def]
         return _permute(values, np.int64(first), bits, out, np.int64(n))  # type: ignore[call-arg]
 
     def by_registers(values, first, bits, out, n):  # type: ignore[no-untyped-def]
-        for place in range(0, 64, lanes):
-            n = _compress(values, np.int64(first + place), bits >> np.uint64(place), out, np.int64(n))  # type: ignore[call-arg]
-        return n
+        return _compress(values, np.int64(first), bits, out, np.int64(n))  # type: ignore[call-arg]
 
-    if width == 32 and has("avx512vbmi2"):
+    if values.dtype.bitwidth == 32 and has("avx512vbmi2"):
         return by_places
-    return by_registers if has("avx512f") else select
+    return by_registers if has("avx512vl") or has("avx2") else select
 
 
 @overload(select_near)
@@ -129,7 +120,7 @@ def _select_near(base, offset, first, bits, out, n):  # type: ignore[no-untyped-
     def by_places(base, offset, first, bits, out, n):  # type: ignore[no-untyped-def]
         return _permute_near(np.int64(base), offset, np.int64(first), bits, out, np.int64(n))  # type: ignore[call-arg]
 
-    return by_places if has("avx512vbmi2") and has("avx512bw") else select_near
+    return by_places if has_short_way() else select_near
 
 
 @overload(list_words)
@@ -145,7 +136,7 @@ def _list_words(words, row, first, stop, out, n):  # type: ignore[no-untyped-def
             word += 1
         return n
 
-    return by_lines if has("avx512vl") else list_words
+    return by_lines if has("avx512vl") or has("avx2") else list_words
 
 
 @intrinsic
@@ -188,12 +179,30 @@ def _in_parts(builder: Any, word: Any, each: int, write: Callable[[int], None]) 
 
 
 def _compressed(builder: Any, values: Any, mask: Any) -> Any:
-    """Return the values of a register that are marked by a mask, moved together, and zeros."""
+    """Return the values of a register that are marked by a mask, moved together; the rest is arbitrary."""
     vector = values.type
+    if not has("avx512vl"):
+        return _looked_up(builder, values, mask)
     shape = ir.FunctionType(vector, [vector, vector, mask.type])
     name = f"llvm.x86.avx512.mask.compress.v{vector.count}i{vector.element.width}"
     function = cgutils.get_or_insert_function(builder.module, shape, name)
     return builder.call(function, [values, ir.Constant(vector, None), mask])
+
+
+def _looked_up(builder: Any, values: Any, mask: Any) -> Any:
+    """Do the same with AVX2, which moves eight numbers of 32 bits as it is told: a table says how, for each mask."""
+    lanes, numbers = mask.type.count, ir.VectorType(ir.IntType(32), 8)
+    marked = np.repeat(np.arange(1 << lanes)[:, None] >> np.arange(lanes) & 1, 8 // lanes, axis=1)
+    table = builder.module.globals.get(f"moves{lanes}")
+    if table is None:
+        moves = [ir.Constant(numbers, row) for row in np.argsort(-marked, kind="stable").tolist()]
+        table = cgutils.global_constant(builder, f"moves{lanes}", ir.Constant.literal_array(moves))
+    row = builder.zext(builder.bitcast(mask, ir.IntType(lanes)), ir.IntType(64))
+    move = cgutils.get_or_insert_function(
+        builder.module, ir.FunctionType(numbers, [numbers] * 2), "llvm.x86.avx2.permd"
+    )
+    moved = builder.call(move, [builder.bitcast(values, numbers), builder.load(builder.gep(table, [row.type(0), row]))])
+    return builder.bitcast(moved, values.type)
 
 
 def _numbers(first: int, count: int, bits: int = 32) -> ir.Constant:
@@ -265,20 +274,21 @@ def _list_line(_typing, words, row, first, out, n):  # type: ignore[no-untyped-d
 
 @intrinsic
 def _compress(_typing, values, first, bits, out, n):  # type: ignore[no-untyped-def]
-    """Do the same with a register of values and as many bits."""
+    """Do the same register by register; all is read before anything is written, so no read waits for a write."""
     width = values.dtype.bitwidth
-    lanes = _REGISTER // width
+    lanes = (512 if has("avx512vl") else 256) // width
+    vector, mask = ir.VectorType(ir.IntType(width), lanes), ir.VectorType(ir.IntType(1), lanes)
 
     def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
-        vector = ir.VectorType(ir.IntType(width), lanes)
         array, at, word, target, end = arguments
-        given = builder.load(address(context, builder, signature.args[0], array, [at], vector))
-        given.align = width // 8
-        marked = builder.trunc(word, ir.IntType(lanes))
-        mask = builder.bitcast(marked, ir.VectorType(ir.IntType(1), lanes))
-        picked = _compressed(builder, given, mask)
-        builder.store(picked, address(context, builder, signature.args[3], target, [end], vector)).align = width // 8
-        count = builder.zext(builder.ctpop(marked), ir.IntType(64))
-        return builder.add(end, count)
+        picked = []
+        for part, given in enumerate(_loaded(context, builder, signature.args[0], array, at, vector)):
+            marked = builder.trunc(builder.lshr(word, word.type(part * lanes)), ir.IntType(lanes))
+            picked.append(_compressed(builder, given, builder.bitcast(marked, mask)))
+        for part, some in enumerate(picked):
+            before = builder.ctpop(builder.and_(word, word.type((1 << part * lanes) - 1)))
+            place = address(context, builder, signature.args[3], target, [builder.add(end, before)], vector)
+            builder.store(some, place, align=width // 8)
+        return builder.add(end, builder.ctpop(word))
 
     return types.int64(values, first, bits, out, n), generate

@@ -151,21 +151,17 @@ def _to_front(_typing, values, first):  # type: ignore[no-untyped-def]
 
 @intrinsic
 def _spread(_typing, lanes, squares, row, turned, word):  # type: ignore[no-untyped-def]
-    words = len(lanes)
-    whole = ir.VectorType(ir.IntType(64), _WORDS)
+    number, words = ir.IntType(64), min(len(lanes), _WORDS)
+    piece, whole = ir.VectorType(number, words), ir.VectorType(number, _WORDS)
 
     def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
         _, array, at, target, first = arguments
-        given = []
-        for y in range(_WORDS):
-            place = [ir.Constant(at.type, y), at]
-            row_of = ir.VectorType(ir.IntType(64), words)
-            given.append(builder.load(address(context, builder, signature.args[1], array, place, row_of)))
-            given[-1].align = 8
-        for x, line in enumerate(_turned(builder, given, words, whole)):
-            event = builder.add(at, ir.Constant(at.type, 64 * x))
-            out = address(context, builder, signature.args[3], target, [event, first], whole)
-            _past_the_cache(builder, builder.store(line, out))
+        for column in range(0, len(lanes), words):
+            places = ([number(y), at, number(column)] for y in range(_WORDS))
+            given = [builder.load(address(context, builder, squares, array, place, piece), align=8) for place in places]
+            for x, line in enumerate(_turned(builder, given, words, whole), column):
+                out = address(context, builder, turned, target, [builder.add(at, number(64 * x)), first], whole)
+                _past_the_cache(builder, builder.store(line, out))
         return context.get_dummy_value()
 
     return types.void(lanes, squares, row, turned, word), generate

@@ -9,15 +9,16 @@ from __future__ import annotations
 
 import numpy as np
 
-from index.block.bits import lowest_bit
+from index.block.lanes import everywhere, load, store
 from index.block.layout import LINEAR, NO_MATCH
-from index.block.literal_points import literal_points, plain_points, weight_of
+from index.block.literal_points import weight_of
 from index.block.masks import derive
-from index.block.owner_lists import first_owner, has_live_owner, list_of
+from index.block.members import list_members
+from index.block.owner_lists import first_owner, has_live_owner, is_dead, list_of
 from index.block.prefetching import prefetch
 from index.block.ranking import is_outdone, need_floors, offer, too_late
 from index.block.records import FOUND, LONG_GROUP, many, one, place_of, screen, unrefused
-from index.block.score_programs import clause_points
+from index.block.scoring import score
 from index.block.surplus import is_exact, limits, marks_of
 from index.block.walk import pick_tier
 from index.kernel import inlined, kernel
@@ -114,23 +115,12 @@ def _reach(lanes, masks, p, q, alive_, best, group, postings, start, few):  # ty
     count
         How many there are.
     """
-    n = 0
+    store(load(lanes, masks, p) & load(lanes, masks, q) & load(lanes, alive_, 0), start, 0)
     record, marks = postings.group_record[group], postings.group_marks[group]
-    bound, owner = np.float64(postings.record_bound[record]), first_owner(postings.record_owner[record], postings)
-    for x in range(len(lanes)):
-        bits = masks[p, x] & masks[q, x] & alive_[x]
-        kept = np.uint64(0)
-        while bits != np.uint64(0):
-            low = bits & (~bits + np.uint64(1))
-            event = 64 * x + lowest_bit(bits)  # type: ignore[no-untyped-call]
-            bits ^= low
-            if not too_late(best.need[event], best.last[event], bound, owner) and not is_outdone(
-                best, event, bound, marks
-            ):
-                kept |= low
-                few[n] = event
-                n += 1
-        start[x] = kept
+    n = _needy(few, list_members(lanes, start, few), np.int64(record), marks, best, postings)
+    store(everywhere(lanes, 0), start, 0)
+    for i in range(n):
+        start[few[i] >> 6] |= np.uint64(1) << np.uint64(few[i] & 63)
     return n
 
 
@@ -155,8 +145,9 @@ def _rank_one(local, p, q, record, stop, word, scene, best):  # type: ignore[no-
         if outcome >= 0:
             derive(outcome, chunk, scene.rows)
             continue
-        if outcome == FOUND and has_live_owner(postings.record_owner[record], memory.is_dead):
-            _offer(local, at, scene, best)
+        if outcome == FOUND and has_live_owner(postings.record_owner[record], scene.owners):
+            memory.scored[0] = local
+            _offer(1, at, scene, best)
             need, last = best.need[local], best.last[local]
         record, word = record + 1, at.tail
 
@@ -165,7 +156,8 @@ def _rank_one(local, p, q, record, stop, word, scene, best):  # type: ignore[no-
 def _rank_many(lanes, p, q, record, stop, word, n, scene, best):  # type: ignore[no-untyped-def]
     """Offer all the events' matches among the records of a group, until they come too late for every event."""
     chunk, postings, memory = scene.chunk, scene.postings, scene.memory
-    poorest, joint = _poorest(best, memory.few, n), screen(n, stop - record, memory)
+    poorest = _poorest(best, memory.few, n)
+    joint = screen(n, stop - record, memory) if best.need[poorest] == -np.inf else -1
     while record < stop and not _is_late(best.need[poorest], best.last[poorest], record, postings):
         if joint >= 0 and best.need[poorest] == -np.inf:  # no record is late
             record, word = unrefused(record, stop, word, postings.record_head, postings.words, memory.filters[joint])
@@ -179,15 +171,10 @@ def _rank_many(lanes, p, q, record, stop, word, n, scene, best):  # type: ignore
         if outcome >= 0:
             derive(outcome, chunk, scene.rows)
             continue
-        if outcome == FOUND and has_live_owner(postings.record_owner[record], memory.is_dead):
+        if outcome == FOUND and has_live_owner(postings.record_owner[record], scene.owners):
             need, last = best.need[poorest], best.last[poorest]
-            for x in range(len(lanes)):
-                bits = memory.scratch.mask[x]
-                while bits != np.uint64(0):
-                    local = 64 * x + lowest_bit(bits)  # type: ignore[no-untyped-call]
-                    bits &= bits - np.uint64(1)
-                    if _may_matter(local, at, scene, best):
-                        _offer(local, at, scene, best)
+            found = list_members(lanes, memory.scratch.mask, memory.scored)
+            _offer(_needy(memory.scored, found, record, postings.record_marks[record], best, postings), at, scene, best)
             if need != best.need[poorest] or last != best.last[poorest]:
                 poorest = _poorest(best, memory.few, n)
         record, word = record + 1, at.tail
@@ -206,51 +193,44 @@ def _matters(few, n, at, best, postings):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _may_matter(local, at, scene, best):  # type: ignore[no-untyped-def]
-    """Return whether a record may be among an event's best, by its bound and by what the event takes of p and q."""
-    need, postings = best.need[local], scene.postings
-    if _is_late(need, best.last[local], at.record, postings) or _is_outdone(local, at, best, postings):
-        return False
-    if at.kind != LINEAR or scene.entries.plain[scene.first + local]:
-        return True
-    a, b = _shares(local, at.p, at.q, scene, best)
-    return not need > _refined(at, a, b, postings, scene.memory)
+def _needy(events, n, record, marks, best, postings):  # type: ignore[no-untyped-def]
+    """Keep those of the first ``n`` events for which a record may matter, by bound and marks; return how many."""
+    bound, owner = np.float64(postings.record_bound[record]), first_owner(postings.record_owner[record], postings)
+    timely = kept = np.int64(0)
+    for i in range(n):  # without a guess: about as many are kept as not
+        event = events[timely] = events[i]
+        timely += np.int64(not too_late(best.need[event], best.last[event], bound, owner))
+    for i in range(timely):
+        event = events[kept] = events[i]
+        kept += np.int64(not is_outdone(best, event, bound, marks))
+    return kept
 
 
 @inlined
-def _offer(local, at, scene, best):  # type: ignore[no-untyped-def]
-    """Score the record at a place, which the event satisfies, and offer it."""
-    postings, memory = scene.postings, scene.memory
-    event, word = scene.first + local, postings.record_owner[at.record]
-    if at.kind > LINEAR:
-        clause = postings.words[at.end]
-        points = clause_points(
-            event, scene.first, clause, scene.chunk, scene.rows, scene.scores, scene.entries, memory.frames
-        )
-        if points != NO_MATCH:
-            _offer_owners(best, local, word, points, postings, memory.is_dead)
-        return
-    plain = scene.entries.plain[event]
-    points = plain_points(at, postings, memory) if plain else literal_points(local, at, scene)
-    if len(scene.scores.owner_points):
-        points += scene.scores.owner_points[first_owner(word, postings) >> 1]
-    _offer_owners(best, local, word, points, postings, memory.is_dead)
+def _offer(n, at, scene, best):  # type: ignore[no-untyped-def]
+    """Score the record at a place for the first ``n`` events of ``memory.scored``, which satisfy it, and offer it."""
+    events, points, word = scene.memory.scored, scene.memory.points, scene.postings.record_owner[at.record]
+    if n:
+        score(n, at, scene)
+    for k in range(n):
+        if np.float64(points[k]) >= best.worst[events[k]] and points[k] != NO_MATCH:
+            _offer_owners(best, events[k], word, points[k], scene.owners)
 
 
 @inlined
-def _offer_owners(best, local, word, points, postings, is_dead):  # type: ignore[no-untyped-def]
+def _offer_owners(best, local, word, points, owners):  # type: ignore[no-untyped-def]
     """Offer an event's match with each owner that is alive, until the owners of a list come too late."""
     if word >= 0:
         offer(best, local, word, points)
         return
     # with other events a bound says less than a score
     ends = is_exact(best.surplus, local)
-    first, stop = list_of(word, postings.owner_list_start)
+    first, stop = list_of(word, owners.start)
     for i in range(first, stop):
-        owner = postings.owner_list[i]
+        owner = owners.listed[i]
         if ends and too_late(best.need[local], best.last[local], np.float64(points), owner):
             break
-        if not is_dead[owner >> 1]:
+        if not is_dead(owner, owners):
             offer(best, local, owner, points)
 
 

@@ -14,7 +14,7 @@ import numpy as np
 from index.block.exchanging import turn
 from index.block.lanes import everywhere, load, store
 from index.block.owner_slots import first_slot
-from index.block.prefetching import prefetch
+from index.block.prefetching import prefetch, prefetch_mask
 from index.block.streaming import spread_row
 from index.kernel import inlined, kernel
 
@@ -22,26 +22,24 @@ TOGETHER = 8
 """Squares whose words of one event are written together: as many words as a line of the cache has."""
 
 _AHEAD = 64
-"""So many masks before it is read a mask is fetched."""
+"""So many lines of the cache before it is read a mask is fetched."""
 
 _HIT = (1 << 32) - 1
 """The part of a slot that is the place of a hit; above it stands the owner word."""
 
 
 @kernel
-def turn_hits(lanes, part, parts, ordered, mask, slots, squares, first_hits, turned):  # type: ignore[no-untyped-def]
+def turn_hits(lanes, ordered, mask, slots, squares, first_hits, turned):  # type: ignore[no-untyped-def]
     """Write each event's hits.
 
     Parameters
     ----------
     lanes
-        A tuple of W numbers, see `index.block.walk.walk`; of eight, where masks are longer, and then
-    part, parts
-        Which eight words of the masks these events have, and how often masks have eight; 0 and 1 for others.
+        A tuple of W numbers, see `index.block.walk.walk`.
     ordered
         The hits in order, see `index.block.hit_order.Ordered`.
     mask
-        uint64 [parts x hits, W]; those of owners with several clauses are changed.
+        uint64 [hits, W]; those of owners with several clauses are changed.
     slots
         int64, a power of two of them, all -1, twice as many as hits of owners with several clauses or more.
     squares, first_hits
@@ -56,29 +54,29 @@ def turn_hits(lanes, part, parts, ordered, mask, slots, squares, first_hits, tur
             if first >= len(ordered.owner):
                 squares[y] = 0
                 continue
-            _gather(lanes, part, parts, first, ordered, mask, squares[y])
-            _drop_duplicates(lanes, part, parts, first, ordered, mask, slots, first_hits, squares[y])
+            _gather(lanes, first, ordered, mask, squares[y])
+            _drop_duplicates(lanes, first, ordered, mask, slots, first_hits, squares[y])
             turn(lanes, squares[y])
         for row in range(64):
             spread_row(lanes, squares, row, turned, word)
 
 
 @inlined
-def _gather(lanes, part, parts, first, ordered, mask, square):  # type: ignore[no-untyped-def]
+def _gather(lanes, first, ordered, mask, square):  # type: ignore[no-untyped-def]
     """Copy the masks of 64 hits, or of those that there are, and have later ones fetched; join those that are one."""
     place, begin = ordered.place, ordered.begin
-    for i in range(min(64, len(begin) - 1 - first)):
-        joined = everywhere(lanes, 0)
-        for j in range(begin[first + i], begin[first + i + 1]):
-            prefetch(mask, place[min(j + _AHEAD, len(place) - 1)] * parts + part)  # type: ignore[no-untyped-call]
-            joined = joined | load(lanes, mask, place[j] * parts + part)
-        store(joined, square, i)
-    for i in range(len(begin) - 1 - first, 64):
+    ahead = _AHEAD * TOGETHER // max(len(lanes), TOGETHER)
+    for i in range(64):
         store(everywhere(lanes, 0), square, i)
+    row = np.int64(0)
+    for j in range(begin[first], begin[min(first + 64, len(begin) - 1)]):
+        prefetch_mask(lanes, mask, place[min(j + ahead, len(place) - 1)])
+        store(load(lanes, square, row) | load(lanes, mask, place[j]), square, row)
+        row += np.int64(j + 1 == begin[first + row + 1])  # one loop for all: how many are one cannot be guessed
 
 
 @inlined
-def _drop_duplicates(lanes, part, parts, first, ordered, mask, slots, first_hits, square):  # type: ignore[no-untyped-def]
+def _drop_duplicates(lanes, first, ordered, mask, slots, first_hits, square):  # type: ignore[no-untyped-def]
     """Take from 64 hits the events that a better hit of the same owner has."""
     owner, place, begin = ordered.owner, ordered.place, ordered.begin
     some = min(64, len(owner) - first) if len(slots) else 0
@@ -88,10 +86,10 @@ def _drop_duplicates(lanes, part, parts, first, ordered, mask, slots, first_hits
         first_hits[i] = place[begin[first + i]]
         if owner[first + i] & 1:
             first_hits[i] = _first_hit(np.int64(owner[first + i]), first_hits[i], slots)
-            prefetch(mask, first_hits[i] * parts + part)  # type: ignore[no-untyped-call]
+            prefetch_mask(lanes, mask, first_hits[i])
     for i in range(some):
         if owner[first + i] & 1:
-            at, ours = first_hits[i] * parts + part, load(lanes, square, i)
+            at, ours = first_hits[i], load(lanes, square, i)
             if first_hits[i] == place[begin[first + i]]:
                 store(ours, mask, at)
             else:

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import numpy as np
 
-from index.block.bits import lowest_bit
-from index.block.lanes import everywhere, load, some, store
+from index.block.lanes import count, everywhere, load, some, store
 from index.block.layout import ALL, INTERVAL, KIND_SHIFT, LINEAR
 from index.block.literal_points import plain_points
 from index.block.masks import derive
-from index.block.owner_lists import first_owner, has_live_owner
+from index.block.members import list_members
+from index.block.owner_lists import has_live_owner
 from index.block.prefetching import LINE, prefetch
 from index.block.records import FEW_JOINED, FEW_RANGED, FOUND, LONG_GROUP, many, one, place_of, screen, unrefused
+from index.block.scoring import priority_of
 from index.kernel import inlined, kernel
 
 FEW = 3
@@ -31,7 +32,7 @@ _SECONDS = 8
 """Of so many groups; the others' masks are fetched as many groups before their turn."""
 
 _FETCHED = 256
-"""So many words of the next group are fetched; see `index.block.records` for the others."""
+"""So many words of the next group are fetched, and the others as many before their turn."""
 
 
 @kernel
@@ -112,6 +113,14 @@ def walk(lanes, scene, groups, cursor, found):  # type: ignore[no-untyped-def]
     ``lanes`` is a tuple of W numbers: its length is part of its type, so each W has its own unrolled code. ``cursor``
     holds the group, the record and the word to go on at.
     """
+    n = _walk_groups(lanes, scene, groups, cursor, found)
+    _look_up_points(n, scene, found)
+    return n
+
+
+@inlined
+def _walk_groups(lanes, scene, groups, cursor, found):  # type: ignore[no-untyped-def]
+    """Test records until the groups end or the buffer is full."""
     chunk, postings, memory = scene.chunk, scene.postings, scene.memory
     n = 0
     at, record, word = cursor[0], cursor[1], cursor[2]
@@ -144,11 +153,12 @@ def walk(lanes, scene, groups, cursor, found):  # type: ignore[no-untyped-def]
                 if record == stop:
                     break
             there = place_of(record, p, q, word, postings)
+            prefetch(postings.words, min(word + _FETCHED, len(postings.words)))  # type: ignore[no-untyped-call]
             outcome = many(lanes, postings.words, there.k, there.end, listed, chunk, memory)
             if outcome >= 0:
                 derive(outcome, chunk, scene.rows)
                 continue
-            if outcome == FOUND and has_live_owner(postings.record_owner[record], memory.is_dead):
+            if outcome == FOUND and has_live_owner(postings.record_owner[record], scene.owners):
                 store(load(lanes, memory.scratch.mask, 0), found.mask, n)
                 _write(at, there, word, scene, found, n)
                 n += 1
@@ -171,7 +181,7 @@ def _walk_one(lanes, event, at, record, stop, word, scene, found, n):  # type: i
         if outcome >= 0:
             derive(outcome, scene.chunk, scene.rows)
             continue
-        if outcome == FOUND and has_live_owner(postings.record_owner[record], memory.is_dead):
+        if outcome == FOUND and has_live_owner(postings.record_owner[record], scene.owners):
             store(everywhere(lanes, 0), found.mask, n)
             found.mask[n, event >> 6] = np.uint64(1) << np.uint64(event & 63)
             _write(at, there, word, scene, found, n)
@@ -200,40 +210,33 @@ def _is_ranged(word, words):  # type: ignore[no-untyped-def]
 
 @inlined
 def _reach(lanes, masks, p, q, most, start, few):  # type: ignore[no-untyped-def]
-    """Fill ``start`` with the events that reach the group, ``few`` with the first of them; return how many there are.
-
-    More than ``most`` count as one more.
-    """
-    n = 0
-    for x in range(len(lanes)):
-        bits = masks[p, x] & masks[q, x]
-        start[x] = bits
-        while bits != np.uint64(0) and n <= most:
-            if n < most:
-                few[n] = 64 * x + lowest_bit(bits)  # type: ignore[no-untyped-call]
-            n += 1
-            bits &= bits - np.uint64(1)
-    return n
-
-
-@inlined
-def _known(there, clause, scene):  # type: ignore[no-untyped-def]
-    """Return whether all plain events get the same from the record at a place, and what."""
-    postings, scores = scene.postings, scene.scores
-    if clause >= 0:
-        return scores.score_plain[clause] == 0, scores.clause_points[clause]
-    points = plain_points(there, postings, scene.memory)
-    if len(scores.owner_points):
-        points += scores.owner_points[first_owner(postings.record_owner[there.record], postings) >> 1]
-    return True, points
+    """Fill ``start`` with the events that reach the group, and ``few`` if they are ``most`` at most; count them."""
+    reaching = load(lanes, masks, p) & load(lanes, masks, q)
+    store(reaching, start, 0)
+    n = count(reaching)
+    return list_members(lanes, start, few) if n <= most else n
 
 
 @inlined
 def _write(at, there, word, scene, found, n):  # type: ignore[no-untyped-def]
-    """Write hit ``n``, all but its mask."""
+    """Write hit ``n``, as far as its record says; not its mask."""
     postings = scene.postings
     found.owner[n], found.record[n] = postings.record_owner[there.record], there.record
     found.word[n], found.group[n] = word, at
     clause = np.int64(postings.words[there.end]) if there.kind > LINEAR else np.int64(-1)
     found.clause[n] = clause
-    found.known[n], found.points[n] = _known(there, clause, scene)
+    found.points[n] = plain_points(there, postings, scene.memory) if clause < 0 else 0
+
+
+@inlined
+def _look_up_points(n, scene, found):  # type: ignore[no-untyped-def]
+    """Complete the first ``n`` hits by what their clauses and owners say of plain events' scores.
+
+    That lies anywhere in memory. Amid the walk each read was waited for; here many are under way at once.
+    """
+    for i in range(n):
+        clause = found.clause[i]
+        if clause >= 0:
+            found.known[i], found.points[i] = scene.scores.score_plain[clause] == 0, scene.scores.clause_points[clause]
+        else:
+            found.known[i], found.points[i] = True, found.points[i] + priority_of(found.owner[i], scene)

@@ -17,12 +17,11 @@ from index.block.layout import (
     RowArrays,
     RowKinds,
     Sizes,
-    UInt8s,
     UInt64s,
 )
 from index.block.masks import Chunk, clear
 from index.block.rank_tables import RankTables
-from index.block.records import FILTER_BITS, Near, Scratch
+from index.block.records import FILTER_BITS, FILTER_GAP, Near, Scratch
 from index.block.score_classes import Classes
 from index.block.spans import Span
 from index.block.translate import Ranked
@@ -45,19 +44,19 @@ class Memory(NamedTuple):
         uint64 [W]: the events that reach a group.
     few
         int64 [64 W]: some of those events, one by one.
+    scored, points
+        int64 [64 W]: the events for which a record is scored, and what they get.
     near
         What these have on ladders.
     range
         uint64 [1, W]: the mask of an interval.
     filters
-        uint64 [64 W + 1, bits / 64]: the rows that each event satisfies, see `index.block.records`; the last filter is
-        that of several.
+        uint64 [64 W + 1, bits / 64 + a gap]: the rows that each event satisfies, see `index.block.records`; the last
+        filter is that of several.
     exact
         Whether each row has a bit of its own.
     scratch, frames, classes
         See their types, as for ``near``.
-    is_dead
-        uint8 [subscriptions].
     codes
         float32: the words of the records, read as weights.
     weight
@@ -68,6 +67,8 @@ class Memory(NamedTuple):
     live_row: Int32s
     start: UInt64s
     few: Int64s
+    scored: Int64s
+    points: Int64s
     near: Near
     range: UInt64s
     filters: UInt64s
@@ -75,7 +76,6 @@ class Memory(NamedTuple):
     scratch: Scratch
     frames: Frames
     classes: Classes
-    is_dead: UInt8s
     codes: Float32s
     weight: Float64s
 
@@ -89,8 +89,6 @@ class Workspace:
         int32 [rows], rows set by a chunk.
     visited
         int32 [shared groups], the epoch in which each was last listed.
-    is_dead
-        uint8 [subscriptions].
     """
 
     def __init__(self, sizes: Sizes, rows: RowArrays, postings: PostingArrays, attributes: int, ladders: int) -> None:
@@ -110,7 +108,6 @@ class Workspace:
         self._live = np.empty(groups, np.int32), np.empty(groups, np.int32)
         self.touched = np.empty(self._kinds.rows, np.int32)
         self.visited = np.zeros(groups - int(postings.group_start[-1]), np.int32)
-        self.is_dead = np.zeros(sizes.subscriptions, np.uint8)
 
     def mask_bytes(self, words: int) -> int:
         """Return how many bytes the masks of all rows have."""
@@ -120,16 +117,18 @@ class Workspace:
         """Return the memory for masks of so many words."""
         if words not in self._memory:
             depth = self._sizes.match_depth
-            bits = 64
+            bits = 8 * pages.LINE_BYTES
             while bits < min(self._kinds.rows, FILTER_BITS):
                 bits *= 2
             self._memory[words] = Memory(
                 *self._live,
                 pages.zeros(words, np.uint64),
                 np.zeros(64 * words, np.int64),
+                np.zeros(64 * words, np.int64),
+                np.zeros(64 * words, np.int64),
                 Near.of_ladders(self._ladders),
                 pages.zeros((1, words), np.uint64),
-                pages.zeros((64 * words + 1, bits // 64), np.uint64),
+                pages.zeros((64 * words + 1, bits // 64 + FILTER_GAP), np.uint64),
                 bits >= self._kinds.rows,
                 Scratch(
                     pages.empty(words, np.uint64),
@@ -139,7 +138,6 @@ class Workspace:
                 ),
                 Frames.of(self._sizes.score_depth),
                 Classes.of(self._sizes.score_depth + 1, words),
-                self.is_dead,
                 self._codes,
                 np.empty((self._attributes, 64 * words)),
             )

@@ -11,8 +11,8 @@ import numpy.typing as npt
 from index.arrays import Int64s
 from index.classic.answers import Answers
 from index.classic.counters import Counters
+from index.classic.dead_marks import DeadMarks
 from index.classic.keys import EventKeys, KeyReader
-from index.dead_marks import DeadMarks
 from index.engine import Parts
 from index.event_block import EventBlock
 from index.matches import Matches

@@ -9,11 +9,11 @@ import numpy.typing as npt
 
 from index.arrays import Int32s, Int64s, UInt8s, group, read_only
 from index.classic.counters import Counters
+from index.classic.dead_marks import DeadMarks
 from index.classic.keys import EventKeys, KeyReader
 from index.classic.tree_layout import AnnotationArrays, ProgramArrays
 from index.classic.tree_leaves import LeafArrays
 from index.classic.tree_scoring import score_trees
-from index.dead_marks import DeadMarks
 from index.engine import Parts
 from index.event_block import EventBlock
 from index.matches import Matches, MatchRows

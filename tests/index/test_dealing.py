@@ -49,7 +49,7 @@ def _dealt(rows: list[tuple[int, int, list[int]]], words: int, events: int) -> l
 
 def _part(hits: Hits, size: int, first: int, events: int, owners: Owners | None = None) -> Part:
     """Deal hits; if nothing is said of owners, each has one, who is alive."""
-    owners = owners or Owners(np.zeros(1, np.int64), np.zeros(0, np.int32), np.zeros(3000, np.uint8))
+    owners = owners or Owners(np.zeros(1, np.int64), np.zeros(0, np.int32), 3000)
     return dealt(hits, size, int(count_owners(hits.owner, size, owners.start)), owners, first, events)
 
 
@@ -107,9 +107,9 @@ def test_a_hit_of_several_owners_is_dealt_to_each_that_is_alive(data: st.DataObj
         if len(own) > 1 or own[0] not in dead:  # the walk keeps those away
             rows += [(word, got, events) for got, events in found]
         expected += [(o << 1, got, events) for got, events in found for o in own if o not in dead]
-    is_dead = np.isin(np.arange(OWNERS), list(dead)).astype(np.uint8)
     start = np.cumsum([0, *map(len, lists)]).astype(np.int64)
-    owners = Owners(start, np.array([word for words in lists for word in words], np.int32), is_dead)
+    owners = Owners(start, np.array([word for words in lists for word in words], np.int32), OWNERS)
+    owners = owners.without(np.array(sorted(dead), np.uint32))
     rows = data.draw(st.permutations(rows))
     dealt_ = written([_part(_hits(rows, 1), len(rows), FIRST, 64, owners)], ORDER)
     assert _listed(dealt_) == _expected(expected)
@@ -158,7 +158,7 @@ def test_hits_are_written_piece_by_piece(
     monkeypatch.setattr(dealing, "_RUN", run)
     rng = np.random.default_rng(tile + run + several)
     rows = [(2 * owner, int(rng.integers(several)), rng.choice(70, 15, False).tolist()) for owner in range(count)]
-    owners = Owners(np.zeros(1, np.int64), np.zeros(0, np.int32), np.zeros(count, np.uint8))
+    owners = Owners(np.zeros(1, np.int64), np.zeros(0, np.int32), count)
     out = written([_part(_hits(rows, 2), len(rows), FIRST, 70, owners)], ORDER)
     assert _listed(out) == _expected(rows)
     in_runs = run * several < count and count * 15 // 70 >= 4 * several
@@ -180,7 +180,7 @@ def test_ordinals_near_and_far_are_dealt(
     rng = np.random.default_rng(apart)
     held = rng.random((4500, 64)) < density
     rows = [(2 * apart * i, 5 if i < 3700 else 4, np.flatnonzero(held[i]).tolist()) for i in range(4500)]
-    owners = Owners(np.zeros(1, np.int64), np.zeros(0, np.int32), np.zeros(4500 * apart, np.uint8))
+    owners = Owners(np.zeros(1, np.int64), np.zeros(0, np.int32), 4500 * apart)
     hits = [row for row in rows if row[2]]
     out = written([_part(_hits(hits, 1), len(hits), FIRST, 64, owners)], ORDER)
     assert _listed(out) == _expected(hits)
@@ -188,3 +188,12 @@ def test_ordinals_near_and_far_are_dealt(
 
 def test_no_hits_are_no_matches() -> None:
     assert _dealt([], 8, 512) == []
+
+
+@pytest.mark.parametrize("bits", [30, 40, 45, 51, 52, 53, 62])
+def test_scores_that_leave_no_room_in_a_key_are_put_in_order(bits: int) -> None:
+    """They fit beside owner and place, beside the place alone, or beside nothing; many are equal."""
+    rng = np.random.default_rng(bits)
+    scores = rng.integers(-(1 << bits), 1 << bits, 50)
+    rows = [(2 * int(owner), int(rng.choice(scores)), [0, 1 + int(owner) % 63]) for owner in rng.permutation(1000)]
+    assert _dealt(rows, 1, 64) == _expected(rows)

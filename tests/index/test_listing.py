@@ -16,6 +16,8 @@ from index.block.hits import Hits
 from index.block.listing import Listed, is_less, listed
 from index.block.owner_lists import Owners
 from index.event_block import EventBlock
+from schemas.expression import In
+from schemas.records import Event, Subscription
 
 FIRST = 7
 EVENTS = 100
@@ -33,10 +35,9 @@ def _list(hits: list[tuple[list[int], int, list[int]]], dead: set[int], several:
             lists.append(words)
         for event in events:
             found.mask[i, event >> 6] |= np.uint64(1) << np.uint64(event & 63)
-    is_dead = np.isin(np.arange(1000), list(dead)).astype(np.uint8)
     start = np.cumsum([0, *map(len, lists)]).astype(np.int64)
-    dealt = Owners(start, np.array([word for words in lists for word in words], np.int32), is_dead)
-    return listed(found, len(hits), 0, 0, dealt, bool(dead), FIRST, EVENTS)
+    dealt = Owners(start, np.array([word for words in lists for word in words], np.int32), 1000)
+    return listed(found, len(hits), 0, 0, dealt.without(np.array(sorted(dead), np.uint32)), FIRST, EVENTS)
 
 
 @pytest.fixture
@@ -115,3 +116,11 @@ def test_a_segment_answers_as_if_all_were_dealt(name: str, monkeypatch: pytest.M
     monkeypatch.setattr(collected, "listed", spy)
     assert answers(True) == answers(False)
     assert any(used)
+
+
+def test_one_event_lists_the_owners_of_popular_subscriptions() -> None:
+    subscriptions = [Subscription(f"{i:03d}", In("topic", (i % 3,))) for i in range(600)]
+    matcher = BlockEngine().open(BlockEngine().build(subscriptions))
+    found = matcher.match(EventBlock.from_events([Event({"topic": (0, 2)})]), np.array([3, 599], np.uint32))
+    assert found.subscription.tolist() == [i for i in range(599) if i % 3 != 1 and i != 3]
+    assert len(found.points) == 1, "one run, not a score for each match"

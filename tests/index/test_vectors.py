@@ -12,10 +12,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from index.block import pages
+from index.block.bits import packed
 from index.block.comparing import AT_ONCE, inside
 from index.block.exchanging import turn
-from index.block.lanes import everywhere, load, some, store
-from index.block.selecting import has, list_words, select, select_near
+from index.block.instructions import has
+from index.block.lanes import count, everywhere, load, some, store
+from index.block.members import list_members
+from index.block.selecting import list_words, select, select_near
 from index.block.streaming import spread_row, write_lines, write_past
 from index.kernel import kernel
 
@@ -96,13 +99,19 @@ def spread_rows(lanes, squares, turned, word):  # type: ignore[no-untyped-def]
         spread_row(lanes, squares, row, turned, word)
 
 
+@kernel
+def members_of(lanes, mask, events):  # type: ignore[no-untyped-def]
+    """Return how many events are listed, and how many are counted."""
+    return list_members(lanes, mask, events), count(load(lanes, mask, 0))
+
+
 def _check_selected(kind: type[np.int32] | type[np.int64], words: list[int]) -> None:
     bits = np.array(words, np.uint64)
     values = np.random.default_rng(1).integers(np.iinfo(kind).min, np.iinfo(kind).max, 64 * len(bits), kind)
     out = np.zeros(len(values) + 64, kind)
     held = np.unpackbits(bits.astype("<u8").view(np.uint8), bitorder="little").astype(bool)
-    count = select_all(values, bits, out)
-    assert out[:count].tolist() == values[held].tolist()
+    end = select_all(values, bits, out)
+    assert out[:end].tolist() == values[held].tolist()
 
 
 def _check_near(words: list[int]) -> None:
@@ -111,8 +120,8 @@ def _check_near(words: list[int]) -> None:
     offset = rng.integers(0, 2**16, 64 * len(bits), np.uint16)
     out = np.zeros(len(offset) + 64, np.int32)
     held = np.unpackbits(bits.astype("<u8").view(np.uint8), bitorder="little").astype(bool)
-    count = select_all_near(bases, offset, bits, out)
-    assert out[:count].tolist() == (np.repeat(bases, 64) + offset)[held].tolist()
+    end = select_all_near(bases, offset, bits, out)
+    assert out[:end].tolist() == (np.repeat(bases, 64) + offset)[held].tolist()
 
 
 def _check_listed(words: list[int], first: int, stop: int) -> None:
@@ -140,16 +149,16 @@ def test_values_are_picked_by_their_bits(kind: type[np.int32] | type[np.int64], 
     _check_selected(kind, words)
 
 
-@pytest.mark.parametrize("features", ["", "+avx512f,+avx512vl,+avx512dq,+avx512bw,+popcnt"])
+@pytest.mark.parametrize("features", ["", "+avx2,+popcnt", "+avx512f,+avx512vl,+avx512dq,+avx512bw,+popcnt"])
 def test_values_are_picked_the_same_on_a_plainer_processor(features: str) -> None:
-    """Numba compiles for the features that it is told of: none, or those that compress registers of numbers alone."""
-    if features and not has("avx512f"):
+    """Numba compiles for the features it is told of: none, AVX2, or those that compress registers of numbers alone."""
+    if not all(has(feature[1:]) for feature in features.split(",") if feature):
         pytest.skip("this processor has none of them")
     program = (
         "import numpy as np\n"
-        "from index.block.selecting import has\n"
+        "from index.block.instructions import has\n"
         "from tests.index.test_vectors import _check_listed, _check_near, _check_selected\n"
-        f"assert has('avx512f') == {bool(features)} and not has('avx512vbmi2')\n"
+        f"assert has('avx512f') == {'avx512f' in features} and not has('avx512vbmi2')\n"
         "for kind in (np.int32, np.int64):\n"
         "    _check_selected(kind, [0, 1, 2**63, 2**64 - 1, 0x5A5A5A5A5A5A5A5A])\n"
         "_check_near([0, 1, 2**63, 2**64 - 1, 0x5A5A5A5A5A5A5A5A])\n"
@@ -173,7 +182,7 @@ def test_ranks_inside_an_interval_are_told(ranks: list[int], row: int, low: int,
     assert inside_of(held, row, low, high) == expected
 
 
-@pytest.mark.parametrize("words", [1, 2, 4, 8])
+@pytest.mark.parametrize("words", [1, 2, 4, 8, 32])
 @pytest.mark.parametrize("kind", ["random", "none"])
 def test_masks_are_joined_whole(words: int, kind: str) -> None:
     rng = np.random.default_rng(words)
@@ -187,7 +196,7 @@ def test_masks_are_joined_whole(words: int, kind: str) -> None:
     assert (np.delete(out.reshape(6, words), 5, axis=0) == 7).all()
 
 
-@pytest.mark.parametrize("words", [1, 2, 4, 8])
+@pytest.mark.parametrize("words", [1, 2, 4, 8, 32])
 def test_squares_are_turned_by_exchanging_bits(words: int) -> None:
     square = np.random.default_rng(words).integers(0, 2**64, (65, words), np.uint64)
     bits = (square[:64, :, None] >> np.arange(64, dtype=np.uint64)) & np.uint64(1)
@@ -225,7 +234,7 @@ def test_values_are_copied_line_by_line(kind: type[np.int32] | type[np.int64], c
     assert out.tolist() == expected.tolist()
 
 
-@pytest.mark.parametrize("words", [1, 2, 4, 8])
+@pytest.mark.parametrize("words", [1, 2, 4, 8, 32])
 def test_squares_are_written_line_by_line(words: int) -> None:
     squares = np.random.default_rng(words).integers(0, 2**64, (8, 65, words), np.uint64)
     turned = pages.zeros((64 * words, 24), np.uint64)
@@ -234,3 +243,18 @@ def test_squares_are_written_line_by_line(words: int) -> None:
         assert turned[event, 8:16].tolist() == squares[:, event & 63, event >> 6].tolist()
     assert not turned[:, :8].any()
     assert not turned[:, 16:].any()
+
+
+@pytest.mark.parametrize("kind", [np.int32, np.int64])
+def test_each_byte_picks_its_values_at_each_place(kind: type[np.int32] | type[np.int64]) -> None:
+    _check_selected(kind, [byte << place for byte in range(256) for place in range(0, 64, 8)])
+
+
+@pytest.mark.parametrize("words", [1, 2, 8, 32])
+@pytest.mark.parametrize("density", [0.0, 0.01, 0.1, 0.98, 1.0])
+def test_the_events_of_a_mask_are_listed_within_their_room(words: int, density: float) -> None:
+    for held in np.random.default_rng(words).random((20, 64 * words)) < density:
+        events, expected = np.full(64 * words + 8, -1), np.flatnonzero(held).tolist()
+        assert members_of((0,) * words, packed(held, words), events[:-8]) == (len(expected), len(expected))
+        assert events[: len(expected)].tolist() == expected
+        assert events[-8:].tolist() == [-1] * 8
