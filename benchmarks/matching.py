@@ -34,7 +34,7 @@ from benchmarks.compare.perq_peer import Perq
 from benchmarks.kept import RESULTS, require_folder
 from benchmarks.matching_report import draw, write_table
 from benchmarks.matching_results import Compared, Measured, load, store
-from benchmarks.timing import give_back_memory, keep_memory
+from benchmarks.timing import give_back_memory, keep_memory, processor
 from benchmarks.workloads.registry import WORKLOADS, workload
 from benchmarks.workloads.workload import Workload
 from index.block.engine import BlockEngine
@@ -80,11 +80,11 @@ def _measure(source: Workload, size: int, options: argparse.Namespace, console: 
         f"{block.alone.cpu:.3f}, {block.matches:,.0f} matches, {block.bytes:.1f} bytes, build {block.build:.0f} s"
     )
     if not options.others:
-        return Measured(source.name, size, len(events), options.seed, block, [])
+        return Measured(source.name, size, len(events), options.seed, block, [], processor())
     give_back_memory()
     few = events[: options.compared]
     compared = _compare(built.parts, source.subscriptions(size), few, block.cost(0), options, console)
-    return Measured(source.name, size, len(events), options.seed, block, compared)
+    return Measured(source.name, size, len(events), options.seed, block, compared, processor())
 
 
 def _compare(

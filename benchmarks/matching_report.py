@@ -38,6 +38,8 @@ def _page(rows: Sequence[Measured]) -> Iterator[str]:
     yield "# Matching: measured\n"
     yield "Written by `python -m benchmarks.matching`; `benchmarks/README.md` tells how to read it. Times are one"
     yield "thread's on the processor, in milliseconds an event.\n"
+    if processors := sorted({row.processor for row in rows} - {""}):
+        yield f"Processor: {'; '.join(processors)}.\n"
     yield "## Reach\n"
     yield from _reach(rows)
     yield "\n## Times\n"
@@ -140,8 +142,9 @@ def _touched(rows: Sequence[Measured]) -> Iterator[str]:
 
 
 def _ordering(block: BlockResult) -> float:
-    """Return the milliseconds an event that matches take to be put in order, by either way."""
-    return sum(block.phases.get(name, 0.0) for name in ("dealing", "turning", "ordering", "answers"))
+    """Return the milliseconds an event that matches take to be put in order, by any way."""
+    files = "hit_order", "dealing", "turning", "picking", "listing", "ordering", "answers"
+    return sum(block.phases.get(name, 0.0) for name in files)
 
 
 def _compared(rows: Sequence[Measured]) -> Iterator[str]:

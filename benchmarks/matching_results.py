@@ -39,7 +39,7 @@ class Compared(msgspec.Struct, frozen=True):
 
 
 class Measured(msgspec.Struct, frozen=True):
-    """One workload at one size, from one run."""
+    """One workload at one size, from one run; ``processor`` is empty where that was not noted."""
 
     workload: str
     subscriptions: int
@@ -47,6 +47,7 @@ class Measured(msgspec.Struct, frozen=True):
     seed: int
     block: BlockResult
     compared: list[Compared]
+    processor: str = ""
 
 
 def load(file: Path) -> list[Measured]:

@@ -9,6 +9,9 @@ import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, TypeVar
 
+from llvmlite import binding
+
+from index.block.instructions import has
 from index.uncollected import no_garbage_collection
 
 Input = TypeVar("Input")
@@ -69,6 +72,12 @@ def fastest(
                 passed = watch.read()
                 best[place] = Span(min(best[place].cpu, passed.cpu), min(best[place].wall, passed.wall))
     return Span(sum(span.cpu for span in best), sum(span.wall for span in best))
+
+
+def processor() -> str:
+    """Return the processor as LLVM calls it, and the widest vector instructions that kernels use of it."""
+    vectors = "AVX-512" if has("avx512f") else "AVX2" if has("avx2") else "neither AVX2 nor AVX-512"
+    return f"{binding.get_host_cpu_name()} with {vectors}"
 
 
 def keep_memory() -> None:
