@@ -6,8 +6,7 @@ plain events share a score, so the matches of other events leave here one by one
 
 from __future__ import annotations
 
-import math
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -23,8 +22,6 @@ from index.block.records import place_of
 from index.block.score_classes import SPLIT, split
 from index.block.scoring import score
 from index.kernel import bundle, inlined, kernel
-
-Number = TypeVar("Number", np.int32, np.int64, np.uint64)
 
 MANY_SCORED = 4
 """The events of a hit are scored together when they are so many, else one by one."""
@@ -106,18 +103,7 @@ class Hits(NamedTuple):
         """Return these arrays, or longer ones that begin with their first ``size`` hits, with room for so many."""
         if room <= len(self.owner):
             return self
-        room = max(room, 2 * size)
-        return Hits(_grown(self.owner, size, room), _grown(self.points, size, room), _grown(self.mask, size, room))
-
-
-def _grown(array: npt.NDArray[Number], size: int, room: int) -> npt.NDArray[Number]:
-    """Return a longer array that begins with the first ``size`` rows of this one."""
-    shape = room, *array.shape[1:]
-    # for a few hits, as of one event, an array that begins anywhere is made sooner
-    is_large = math.prod(shape) * array.itemsize >= pages.LARGE
-    grown = pages.empty(shape, array.dtype.type) if is_large else np.empty(shape, array.dtype)
-    grown[:size] = array[:size]
-    return grown
+        return Hits(*(pages.grown(array, size, room) for array in self))
 
 
 class Tally(NamedTuple):

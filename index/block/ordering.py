@@ -9,19 +9,20 @@ has them. Of an owner's matches the best comes first, and the others are dropped
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
+from index.block import pages
 from index.block.layout import Int32s, Int64s
-from index.kernel import kernel
+from index.kernel import inlined, kernel
 from index.matches import MatchRows
-
-Number = TypeVar("Number", np.int32, np.int64)
 
 _SMALL = 40
 """So few are sorted by insertion, without a call."""
+
+_CLEARED = 8
+"""So many words in a row are cleared in the time of one that lies anywhere."""
 
 _TOGETHER = 1 << 16
 """So many matches are made keys, sorted and written, then the next: they stay in the cache meanwhile."""
@@ -96,8 +97,8 @@ class Dealer:
         """Deal matches, which are copied."""
         room = self._size + len(event)
         if room > len(self._owner):
-            self._owner = _grown(self._owner, self._size, room)
-            self._points = _grown(self._points, self._size, room)
+            self._owner = pages.grown(self._owner, self._size, room)
+            self._points = pages.grown(self._points, self._size, room)
         cut = np.zeros(self._events + 2, np.int64)
         cut[0] = self._size
         self._size = int(deal(event, owner, points, self._first, cut, self._owner, self._points))
@@ -107,13 +108,6 @@ class Dealer:
         """Return what has been dealt."""
         cuts = np.concatenate([np.zeros(0, np.int64), *self._cuts]).reshape(len(self._cuts), self._events + 1)
         return Runs(self._first, cuts[:, :-1].copy(), cuts[:, 1:].copy(), self._owner, self._points)
-
-
-def _grown(array: npt.NDArray[Number], size: int, room: int) -> npt.NDArray[Number]:
-    """Return a longer array that begins with the first ``size`` numbers of this one."""
-    grown = np.empty(max(room, 2 * size), array.dtype)
-    grown[:size] = array[:size]
-    return grown
 
 
 def arranged(owners: int, chunks: Sequence[Runs]) -> MatchRows:
@@ -128,7 +122,7 @@ def arranged(owners: int, chunks: Sequence[Runs]) -> MatchRows:
     """
     sizes = [(chunk.end - chunk.begin).sum(axis=0) for chunk in chunks]
     out = MatchRows.room(sum(int(size.sum()) for size in sizes))
-    owner_bits, seen = (2 * owners).bit_length(), np.zeros((2 * owners >> 6) + 1, np.uint64)
+    owner_bits, seen = (2 * owners).bit_length(), np.zeros((owners >> 6) + 1, np.uint64)
     written = 0
     for chunk, size in zip(chunks, sizes, strict=True):
         room = max(_TOGETHER, int(size.max(initial=0)))
@@ -244,24 +238,40 @@ def unpack(keys, events, owner_bits, seen, event, out, written):  # type: ignore
     Parameters
     ----------
     seen
-        uint64, a bit for each owner word, all of them zero before and after.
+        uint64, a bit for each subscription, all of them zero before and after.
     event
         The number of the first event.
     """
-    mask = (np.int64(1) << owner_bits) - 1
     for e in range(events):
-        begin, end = keys.begin[e], keys.begin[e + 1]
-        for i in range(begin, end):  # without a branch: which owners have several clauses cannot be guessed
-            word = keys.key[i] & mask
-            cell, place = word >> 7, np.uint64((word >> 1) & 63)
-            before = seen[cell]
-            seen[cell] = before | np.uint64(word & 1) << place
-            out.event[written], out.subscription[written] = event + e, word >> 1
-            out.score[written] = keys.best[e] - ((keys.key[i] >> owner_bits) << keys.shift[e])
-            written += 1 - (np.int64(before >> place) & word & 1)
-        for i in range(begin, end):
-            seen[(keys.key[i] & mask) >> 7] = np.uint64(0)
+        key, best, shift = keys.key[keys.begin[e] : keys.begin[e + 1]], keys.best[e], keys.shift[e]
+        n = _first_of_owners(key, owner_bits, seen)
+        for i in range(n):  # a loop of its own, which is compiled to vector instructions
+            out.event[written + i], out.subscription[written + i] = event + e, (key[i] & (1 << owner_bits) - 1) >> 1
+            out.score[written + i] = best - ((key[i] >> owner_bits) << shift)
+        written += n
     return written
+
+
+@inlined
+def _first_of_owners(key, owner_bits, seen):  # type: ignore[no-untyped-def]
+    """Move each owner's first key to the front; return how many these are."""
+    mask, flags, n = (np.int64(1) << owner_bits) - 1, np.int64(0), np.int64(0)
+    for i in range(len(key)):
+        flags |= key[i]
+    if not flags & 1:  # nobody has several clauses
+        return len(key)
+    for i in range(len(key)):  # without a branch: which owners come again cannot be guessed
+        word = key[i] & mask
+        cell, bit = word >> 7, np.uint64(1) << np.uint64((word >> 1) & 63)
+        before, key[n] = seen[cell], key[i]
+        seen[cell] = before | bit
+        n += np.int64(before & bit == np.uint64(0))
+    if len(seen) < _CLEARED * n:
+        seen[:] = 0
+    else:
+        for i in range(n):
+            seen[(key[i] & mask) >> 7] = np.uint64(0)
+    return n
 
 
 def _sort_wide(chunk: Runs, event: int, out: MatchRows, written: int) -> int:

@@ -54,6 +54,16 @@ def zeros(shape: int | tuple[int, ...], kind: type[Any]) -> npt.NDArray[Any]:
     return found
 
 
+def grown(array: npt.NDArray[Any], size: int, room: int) -> npt.NDArray[Any]:
+    """Return an array that begins with the first ``size`` rows of this one, and has twice as many or ``room``."""
+    shape = max(room, 2 * size), *array.shape[1:]
+    # for a few rows, as of one event, an array that begins anywhere is made sooner
+    is_large = math.prod(shape) * array.itemsize >= LARGE
+    longer = empty(shape, array.dtype.type) if is_large else np.empty(shape, array.dtype)
+    longer[:size] = array[:size]
+    return longer
+
+
 def _pages(size: int) -> npt.NDArray[np.uint8]:
     """Return so many bytes or more; when nothing refers to them any more, they can be had again.
 
