@@ -129,8 +129,9 @@ def measure_block(built: Built, events: Sequence[Event], repetitions: int, secon
     for words in (None, *get_args(Words)):
         matcher = BlockEngine(words).open(parts)
         for top in TOPS:
-            matcher.match(EventBlock.from_events(events[:CHUNK], top))
-            span = fastest(matcher.match, _blocks(events, top, BLOCK if top else size), repetitions, seconds)
+            blocks = _blocks(events, top, BLOCK if top else size)
+            matcher.match(blocks[0]())  # a shorter one may have narrower masks, and leave compiling to be timed
+            span = fastest(matcher.match, blocks, repetitions, seconds)
             timings.append(Timing(words, top, Cost(*span.over(len(events)))))
     matcher = BlockEngine().open(parts)
     few = events[:ALONE]
