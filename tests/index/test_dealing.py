@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from index.block import dealing
+from index.block import dealing, picking
 from index.block.answers import Part, Rows, written
 from index.block.arrangement import Order
 from index.block.dealing import Dealt, dealt
@@ -168,13 +168,16 @@ def test_hits_are_written_piece_by_piece(
 @pytest.mark.parametrize("tile", [100, 1 << 16])
 @pytest.mark.parametrize("density", [0.002, 0.02, 0.5, 0.97])
 @pytest.mark.parametrize("apart", [1, 900, 1030, 5000])
+@pytest.mark.parametrize("short", [False, True])
 def test_ordinals_near_and_far_are_dealt(
-    tile: int, density: float, apart: int, monkeypatch: pytest.MonkeyPatch
+    tile: int, density: float, apart: int, short: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Of 64 hits the last is just less, or more, than short numbers say behind the first; some words are empty.
 
-    They are more words than are picked before some are written.
+    They are more words than are picked before some are written. Each processor's way is tried on this one.
     """
+    for module in (dealing, picking):
+        monkeypatch.setattr(module, "has_short_way", lambda: short)
     monkeypatch.setattr(dealing, "_TILE", tile)
     monkeypatch.setattr(dealing, "_RUN", 1)
     rng = np.random.default_rng(apart)
