@@ -147,7 +147,7 @@ def count_bits(turned, bounds, counts):  # type: ignore[no-untyped-def]
         for stretch in range(counts.shape[1]):
             first, stop = bounds[stretch], bounds[stretch + 1]
             n, last = np.uint64(0), (stop - 1) >> 6
-            for word in range(first >> 6, last + 1, max(1, last - (first >> 6))):
+            for word in range(first >> 6, last + 1, max(1, last - (first >> 6))):  # the first and the last
                 n += ones(between(turned[event, word], word << 6, first, stop))
             for word in range((first >> 6) + 1, last):
                 n += ones(turned[event, word])
