@@ -26,7 +26,8 @@ def reach(place: str) -> None:
         wanted, _, number = Path(file).read_text(encoding="ascii").partition(":")
         if wanted == place:
             Path(file).unlink()
-            os.kill(os.getpid(), signal.Signals[number])
+            # To this thread: the process's SIGSTOP goes to the first one, and others run on until that has its turn.
+            signal.raise_signal(signal.Signals[number])
 
 
 @contextmanager
