@@ -192,9 +192,9 @@ def _compressed(builder: Any, values: Any, mask: Any) -> Any:
 def _looked_up(builder: Any, values: Any, mask: Any) -> Any:
     """Do the same with AVX2, which moves eight numbers of 32 bits as it is told: a table says how, for each mask."""
     lanes, numbers = mask.type.count, ir.VectorType(ir.IntType(32), 8)
-    marked = np.repeat(np.arange(1 << lanes)[:, None] >> np.arange(lanes) & 1, 8 // lanes, axis=1)
     table = builder.module.globals.get(f"moves{lanes}")
     if table is None:
+        marked = np.repeat(np.arange(1 << lanes)[:, None] >> np.arange(lanes) & 1, 8 // lanes, axis=1)
         moves = [ir.Constant(numbers, row) for row in np.argsort(-marked, kind="stable").tolist()]
         table = cgutils.global_constant(builder, f"moves{lanes}", ir.Constant.literal_array(moves))
     row = builder.zext(builder.bitcast(mask, ir.IntType(lanes)), ir.IntType(64))

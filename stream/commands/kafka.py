@@ -121,7 +121,6 @@ class TopicReader:
         with clients.TopicEnds(settings, {topic: "Read"}) as ends:
             positions = ends.of(topic)
         self._behind = {partition for partition, end in positions.items() if from_beginning and end > 0}
-        # The brokers say that a partition's end is reached after this wait; half a second, the default, is felt.
         self._consumer = Consumer(clients.reader(settings, from_beginning))
         # The ends are asked for before, and named here, so that what comes after this line of code is not missed.
         self._consumer.assign(
