@@ -8,7 +8,8 @@ Kernels read its fields by name. They cannot make a bundle or return one to Pyth
 from __future__ import annotations
 
 import zlib
-from typing import Any, TypeVar
+from functools import cache
+from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from llvmlite import ir
 from numba.core import cgutils, types
@@ -16,6 +17,7 @@ from numba.core.typing.templates import AttributeTemplate
 from numba.extending import (
     NativeValue,
     infer_getattr,
+    intrinsic,
     lower_getattr_generic,
     models,
     register_model,
@@ -50,8 +52,46 @@ def bundle(kind: Kind) -> Kind:
     return kind
 
 
+class _Image(NamedTuple):
+    image: bytes
+
+
+class Prepared(_Image):
+    """A bundle of the type ``numba_type`` as the bytes that kernels read; `index.prepared` makes them."""
+
+    numba_type: Bundle
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a prepared bundle holds addresses, so it cannot be copied or sent to another process")
+
+
+@cache
+def prepared_class(kind: Bundle) -> type[Prepared]:
+    """Return the class for a type. Numba tells named tuples apart by their class names, so each has its own."""
+    return type(f"Prepared{id(kind)}", (Prepared,), {"numba_type": kind})  # the cache keeps the id taken
+
+
+typeof_impl.register(Prepared)(lambda value, _context: value.numba_type)
+
+
+@intrinsic
+def write_image(_typing, kind, image):  # type: ignore[no-untyped-def]
+    """Return how many bytes a bundle has, and copy them to an array of uint8 if that is as long."""
+
+    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+        size = cgutils.intp_t(context.get_abi_sizeof(context.get_value_type(kind.held)))
+        out = context.make_array(image)(context, builder, arguments[1])
+        with builder.if_then(builder.icmp_signed("==", out.nitems, size)):
+            cgutils.raw_memcpy(builder, out.data, arguments[0], size, 1)
+        return size
+
+    return types.intp(kind, image), generate
+
+
 def _laid_out(value: Any, context: Any) -> Any:
     """Return the type that a value has inside a bundle."""
+    if isinstance(value, Prepared):
+        return value.numba_type.held
     if isinstance(value, tuple):
         return types.BaseTuple.from_types([_laid_out(item, context) for item in value], type(value))
     return typeof_impl(value, context)
@@ -73,8 +113,31 @@ class _Model(models.PrimitiveModel):
 def _unbox(kind: Bundle, value: Any, call: Any) -> NativeValue:
     if call.context.enable_nrt:
         raise TypeError("only kernels take bundles: a function that counts references would never free their arrays")
-    held = call.unbox(kind.held, value)
-    return NativeValue(cgutils.alloca_once_value(call.builder, held.value), held.is_error, held.cleanup)
+    place = cgutils.alloca_once(call.builder, call.context.get_value_type(kind.held))
+    failed = cgutils.alloca_once_value(call.builder, cgutils.false_bit)
+    _lay_out(kind.held, value, place, failed, call)
+    return NativeValue(place, call.builder.load(failed))
+
+
+def _lay_out(kind: Any, value: Any, place: Any, failed: Any, call: Any) -> None:
+    """Write a value of Python's to its place in a bundle; a named tuple of one item is a prepared one."""
+    builder, python = call.builder, call.pyapi
+    if not isinstance(kind, types.NamedTuple | types.NamedUniTuple):
+        native = call.unbox(kind, value)
+        builder.store(native.value, place)
+        builder.store(builder.or_(builder.load(failed), native.is_error), failed)
+        return
+    if len(kind) == 1:
+        raise TypeError(f"{kind.instance_class.__name__} has one field; a named tuple in a bundle needs two or more")
+    with builder.if_else(builder.icmp_signed("==", python.tuple_size(value), cgutils.intp_t(1))) as (prepared, plain):
+        with prepared:
+            size = cgutils.intp_t(call.context.get_abi_sizeof(call.context.get_value_type(kind)))
+            cgutils.raw_memcpy(builder, place, python.bytes_as_string(python.tuple_getitem(value, 0)), size, 1)
+        with plain:
+            for i, field in enumerate(kind):
+                _lay_out(
+                    field, python.tuple_getitem(value, i), cgutils.gep_inbounds(builder, place, 0, i), failed, call
+                )
 
 
 def _field_type(kind: Bundle, name: str) -> Any:

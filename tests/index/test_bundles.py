@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import pickle
 import sys
+import weakref
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -10,8 +12,10 @@ import pytest
 from numba import njit
 
 from index.kernel import bundle, inlined, kernel
+from index.prepared import prepared
 
 
+@bundle
 class Ends(NamedTuple):
     source: Any
     target: Any
@@ -62,6 +66,28 @@ def test_a_call_keeps_no_reference() -> None:
     before = [sys.getrefcount(array) for array in move.ends]
     moved(move)
     assert [sys.getrefcount(array) for array in move.ends] == before
+
+
+@pytest.mark.parametrize("kind", [np.int32, np.int64, np.float64])
+def test_a_prepared_bundle_stands_for_it_alone_and_inside_another(kind: type[Any]) -> None:
+    ends = Ends(np.array([1, 2, 3], kind), np.zeros(3, np.int64))
+    moved(Move(True, ends, 0))
+    compiled = len(moved.signatures)
+    for move in (prepared(Move(True, ends, 1)), Move(True, prepared(ends), 2), prepared(Move(True, prepared(ends), 3))):
+        ends.source[0] += 1
+        moved(move)
+        assert ends.target.tolist() == (2 * ends.source + move.more).tolist()
+    assert len(moved.signatures) == compiled
+
+
+def test_a_prepared_bundle_keeps_its_arrays_as_long_as_it_lives_and_stays_in_its_process() -> None:
+    ends = prepared(Ends(np.zeros(3), np.zeros(3, np.int64)))
+    source = weakref.ref(ends.source)
+    with pytest.raises(TypeError, match="holds addresses"):
+        pickle.dumps(ends)
+    assert source() is not None
+    del ends
+    assert source() is None
 
 
 def test_a_function_that_counts_references_is_refused() -> None:
