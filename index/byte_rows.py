@@ -34,8 +34,8 @@ class ByteRows:
 
     def __post_init__(self) -> None:
         # Mapped arrays are read-only; the same for all keeps one compiled form of each kernel.
-        self.data.flags.writeable = False
-        self.offsets.flags.writeable = False
+        self.data.setflags(write=False)
+        self.offsets.setflags(write=False)
 
     @classmethod
     def of(cls, rows: Sequence[bytes]) -> ByteRows:

@@ -71,7 +71,7 @@ def combine(top: npt.NDArray[np.int32], matches: Sequence[Matches], ids: Sequenc
         names = ByteRows.concatenate([ids[k].take(matches[k].subscription) for k in answering])
         order = merged_order(_starts([matches[k] for k in answering]), score, names, top)
         event, segment, subscription, score = event[order], segment[order], subscription[order], score[order]
-    return Found(event, segment, subscription, score, _ranks(event))
+    return Found(event, segment, subscription, score, _ranks(event, len(top)))
 
 
 def merged_order(starts: Int64s, score: Int64s, ids: ByteRows, top: npt.NDArray[np.int32]) -> Int64s:
@@ -129,7 +129,7 @@ def _starts(matches: Sequence[Matches]) -> Int64s:
     return np.stack([base + m.begin for base, m in zip(before.tolist(), matches, strict=False)])
 
 
-def _ranks(event: npt.NDArray[np.int32]) -> npt.NDArray[np.int32]:
+def _ranks(event: npt.NDArray[np.int32], events: int) -> npt.NDArray[np.int32]:
     """Return each row's place, from 1, among the rows of its event."""
-    first = np.searchsorted(event, event, side="left")
+    first = event.searchsorted(np.arange(events, dtype=np.int32))[event]
     return (np.arange(len(event)) - first + 1).astype(np.int32)

@@ -14,7 +14,7 @@ def starts_of(lengths: Iterable[int] | npt.NDArray[np.integer], count: int) -> I
     """Return the running sum of the lengths, of which there are ``count``, from 0."""
     starts = np.zeros(count + 1, np.int64)
     known = lengths if isinstance(lengths, np.ndarray) else np.fromiter(lengths, np.int64, count)
-    np.cumsum(known, out=starts[1:])
+    np.add.accumulate(known, out=starts[1:])
     return starts
 
 
