@@ -143,7 +143,7 @@ def _touched(rows: Sequence[Measured]) -> Iterator[str]:
 
 def _ordering(block: BlockResult) -> float:
     """Return the milliseconds an event that matches take to be put in order, by any way."""
-    files = "hit_order", "dealing", "turning", "picking", "listing", "ordering", "answers"
+    files = "hit_order", "dealing", "turning", "picking", "surveying", "listing", "ordering", "answers"
     return sum(block.phases.get(name, 0.0) for name in files)
 
 

@@ -26,7 +26,7 @@ import numpy as np
 import numpy.typing as npt
 
 from index.byte_rows import ByteRows, Offsets
-from index.kernel import kernel
+from index.kernel import bundle, kernel
 from schemas.values import INT64_MAX, INT64_MIN, Value
 
 PROBE_LIMIT = 64
@@ -71,6 +71,7 @@ def bytes_value(key: bytes) -> Value:
     return int.from_bytes(content, "little", signed=True)
 
 
+@bundle
 class Held(NamedTuple):
     """The arrays drawn above, as kernels take them."""
 

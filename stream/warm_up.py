@@ -15,7 +15,9 @@ from pathlib import Path
 import msgspec
 import pyarrow as pa
 
+from index.block.engine import BlockEngine
 from index.block.ranking import HEAP_MOST
+from index.block.spans import CHOSEN
 from index.byte_rows import ByteRows
 from index.engines import engine_named
 from index.event_block import EventBlock
@@ -68,8 +70,8 @@ LEVELS_MET = (5, 15, 40)
 TOPS = (2, HEAP_MOST + 1)
 """The best that events want there: few are held otherwise than many."""
 
-TOPICS, ALIKE = 20, 70
-"""So many subscriptions ask for each topic: events that share few of their matches list and sort them by themselves."""
+UNSHARED = ("m = 0", "m in (0, 1)", "m = 2 ^2 and k = 2 or m = 2 and n = 2")
+"""Matches that no two events share are listed, or sorted one by one if a subscription has several clauses."""
 
 SORTED, LONG = 600, 2100
 """Events of a block that is sorted, and of one whose chunks are long, since all its events are of one month."""
@@ -100,7 +102,7 @@ def warm_up(engine: str = "block") -> None:
             match(index, version, events, 0, "match", engine)
         if engine == "block":  # no other one sorts
             _match_sorted(str(Path(folder) / "sorted"))
-            _match_alike(str(Path(folder) / "alike"))
+            _match_unshared()
         matcher.index_reader.cache_clear()
 
 
@@ -113,10 +115,12 @@ def _match_sorted(index: str) -> None:
         snapshot.match(_block([{"m": (i % months,), "k": (level,)} for i in range(events)], top))
 
 
-def _match_alike(index: str) -> None:
-    """Match events of which each meets many subscriptions that say the same, and others meet others."""
-    snapshot = _published(index, [In("m", (i % TOPICS,)) for i in range(TOPICS * ALIKE)])
-    snapshot.match(_block([{"m": (i % TOPICS,)} for i in range(5 * TOPICS)], 0))
+def _match_unshared() -> None:
+    """Match such events, and one with a weight beside them, by masks of each width."""
+    parts = BlockEngine().build([Subscription(str(i), parse_filter(text)) for i, text in enumerate(UNSHARED)])
+    for words, m in product(CHOSEN, (0, 2)):
+        events = [Event({"m": (m,), "k": (2,)}), Event({"m": (1,)}, {"m": (0.5,)})]
+        BlockEngine(words).open(parts).match(EventBlock.from_events(events))
 
 
 def _levels(month: int, least: int) -> Expression:

@@ -51,6 +51,10 @@ class Part(Protocol):
     def classes(self) -> Classes | None:
         """The matches by score; None if they have so many scores that each is better written by itself."""
 
+    @property
+    def ready(self) -> Matches | None:
+        """The matches as the answer to a block of just these events, if there is a short way to that."""
+
     def write(self, places: Int64s, subscription: Int32s, score: Int64s) -> None:
         """Write the i-th event's matches from ``places[i]`` on, which is changed; no scores if there is no room."""
 
@@ -79,6 +83,11 @@ class Rows:
         """See `Part`."""
         return None
 
+    @property
+    def ready(self) -> Matches:
+        """See `Part`."""
+        return Matches(self.begin, self.found.subscription, self.found.score)
+
     def write(self, places: Int64s, subscription: Int32s, score: Int64s) -> None:
         """See `Part`."""
         copy_rows(self.found, self.begin, places, subscription, score)
@@ -97,14 +106,15 @@ def written(parts: Sequence[Part], order: Order) -> Matches:
     Parameters
     ----------
     parts
-        All that was found, each event's in one of them.
+        All that was found; of two that have matches of one event the earlier has the better ones.
     order
         How the block was matched.
     """
     if not parts:
-        return MatchRows.room(0).matches(len(order.event))
-    if len(parts) == 1 and isinstance(parts[0], Rows) and not order.is_arranged:
-        return parts[0].found.matches(len(order.event))
+        return Matches(np.zeros(len(order.event) + 1, np.int64), np.empty(0, np.int32), np.empty(0, np.int64))
+    ready = parts[0].ready if len(parts) == 1 and not order.is_arranged else None
+    if ready is not None and len(ready.begin) - 1 == len(order.event):
+        return ready
     sizes = [part.counts.sum(axis=1) for part in parts]
     events = [order.event[part.first : part.first + len(size)] for part, size in zip(parts, sizes, strict=True)]
     count = np.zeros(len(order.event), np.int64)
@@ -113,10 +123,12 @@ def written(parts: Sequence[Part], order: Order) -> Matches:
     begin = starts_of(count, len(count))
     classes = [part.classes for part in parts]
     in_runs = [found for found in classes if found is not None]
-    subscription = pages.empty(int(begin[-1]), np.int32)
-    score = pages.empty(0 if len(in_runs) == len(parts) else len(subscription), np.int64)
-    for part, these in zip(parts, events, strict=True):
-        part.write(begin[these], subscription, score)
+    subscription = pages.unaligned(int(begin[-1]), np.int32)
+    score = pages.unaligned(0 if len(in_runs) == len(parts) else len(subscription), np.int64)
+    places = begin.copy()
+    for part, these, size in zip(parts, events, sizes, strict=True):
+        part.write(places[these], subscription, score)
+        places[these] += size
     if len(in_runs) < len(parts):
         return Matches(begin, subscription, score)
     return Matches(begin, subscription, *_runs(in_runs, events, len(count)))
@@ -132,6 +144,7 @@ def _runs(parts: Sequence[Classes], events: Sequence[Int64s], count: int) -> tup
     for part, these in zip(parts, events, strict=True):
         at = place[these][:, None] + np.arange(len(part.points))
         points[at], length[at] = part.points, part.sizes
+        place[these] += len(part.points)
     return points, starts_of(length, len(length))
 
 

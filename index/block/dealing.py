@@ -67,6 +67,11 @@ class Dealt(NamedTuple):
             return None
         return Classes(first, self.counts)
 
+    @property
+    def ready(self) -> None:
+        """See `index.block.answers.Part`."""
+        return None
+
     def write(self, places: Int64s, subscription: Int32s, score: Int64s) -> None:
         """See `index.block.answers.Part`."""
         room = Room.of(_TILE)

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+import numpy as np
+
 from index.block.layout import Int32s, Int64s
 from index.block.ranking import Best, sorted_heap
 from index.kernel import kernel
+from index.matches import Matches
+from index.slices import starts_of
 
 
 @dataclass(frozen=True, eq=False)
@@ -25,6 +29,14 @@ class Held:
     def classes(self) -> None:
         """See `index.block.answers.Part`."""
         return None
+
+    @property
+    def ready(self) -> Matches:
+        """See `index.block.answers.Part`."""
+        begin = starts_of(self.best.size, len(self.best.size))
+        found = Matches(begin, np.empty(begin[-1], np.int32), np.empty(begin[-1], np.int64))
+        self.write(begin[:-1], found.subscription, found.points)
+        return found
 
     def write(self, places: Int64s, subscription: Int32s, score: Int64s) -> None:
         """See `index.block.answers.Part`; what the heaps hold is in order afterwards."""

@@ -13,20 +13,21 @@ import numpy.typing as npt
 
 from index.block import pages
 from index.block.lanes import count, everywhere, load, some, store
-from index.block.layout import NO_MATCH, Int32s, Int64s, UInt64s
+from index.block.layout import ALL, NO_MATCH, Int32s, Int64s, UInt64s
 from index.block.masks import derive
 from index.block.members import list_members
 from index.block.owner_lists import is_dead, list_of, owners_of
+from index.block.parties import WIDE, events_of_hit, widen
+from index.block.places import place_of
 from index.block.prefetching import LINE, prefetch
-from index.block.records import place_of
 from index.block.score_classes import SPLIT, split
-from index.block.scoring import score
+from index.block.scoring import priority_of, score
 from index.kernel import bundle, inlined, kernel
 
 MANY_SCORED = 4
 """The events of a hit are scored together when they are so many, else one by one."""
 
-_AHEAD = 4
+_AHEAD = 8
 """So many hits before it is scored its clause's program is fetched, and twice as many before where that lies."""
 
 _ALIKE = 16
@@ -47,8 +48,8 @@ class Found(NamedTuple):
         int32: the record, its first word, and its place among the listed groups.
     clause
         int32: the clause by which a general record scores, -1 for others.
-    mask
-        uint64 [hits, W]: the events.
+    thin, mask
+        int64, uint64 [hits, W]: the events, by one or the other; see `index.block.parties`.
     """
 
     owner: Int32s
@@ -58,6 +59,7 @@ class Found(NamedTuple):
     word: Int32s
     group: Int32s
     clause: Int32s
+    thin: Int64s
     mask: UInt64s
 
     @classmethod
@@ -65,11 +67,7 @@ class Found(NamedTuple):
         """Return a buffer of this size for masks of so many words."""
         owner, record, word, group, clause = (np.empty(size, np.int32) for _ in range(5))
         points, known, mask = np.empty(size, np.int64), np.empty(size, np.bool_), pages.empty((size, words), np.uint64)
-        return cls(owner, points, known, record, word, group, clause, mask)
-
-    def take(self, n: int, other: Found) -> None:
-        """Copy the first ``n`` hits of another buffer that has the same arrays but for three."""
-        self.owner[:n], self.points[:n], self.mask[:n] = other.owner[:n], other.points[:n], other.mask[:n]
+        return cls(owner, points, known, record, word, group, clause, np.empty(size, np.int64), mask)
 
 
 @bundle
@@ -88,21 +86,15 @@ class Singles(NamedTuple):
 
 @bundle
 class Hits(NamedTuple):
-    """Hits that are scored: owner, points and mask are those of `Found`."""
+    """Hits that are scored: their fields are those of `Found`."""
 
     owner: Int32s
     points: Int64s
+    thin: Int64s
     mask: UInt64s
 
-    @classmethod
-    def of(cls, words: int) -> Hits:
-        """Return no hits, of masks of so many words."""
-        return cls(np.empty(0, np.int32), np.empty(0, np.int64), np.empty((0, words), np.uint64))
-
-    def with_room(self, size: int, room: int) -> Hits:
-        """Return these arrays, or longer ones that begin with their first ``size`` hits, with room for so many."""
-        if room <= len(self.owner):
-            return self
+    def grown(self, size: int, room: int) -> Hits:
+        """Return new arrays that begin with the first ``size`` of these hits, with room for so many or more."""
         return Hits(*(pages.grown(array, size, room) for array in self))
 
 
@@ -111,33 +103,53 @@ class Tally(NamedTuple):
 
     Attributes
     ----------
+    hits
+        How many they are.
     late
         Plain events whose score is to be found; each may get a hit of its own.
     single, all
         Matches of other events, and of all; at most so many, since some owners of a list may be dead.
     """
 
+    hits: int
     late: int
     single: int
     all: int
 
 
 @kernel
-def tally(lanes, n, plain, owners, found):  # type: ignore[no-untyped-def]
-    """Return the fields of `Tally` for the first ``n`` hits; ``plain`` is uint64 [W]."""
-    late, single, total = np.int64(0), np.int64(0), np.int64(0)
+def complete(n, scene, found):  # type: ignore[no-untyped-def]
+    """Add to the first ``n`` hits what their records and clauses say: the owners, and what plain events score.
+
+    That lies anywhere in memory. Amid the walk each read was waited for; here many are under way at once.
+    """
+    scores = scene.scores
     for i in range(n):
-        mask, each = load(lanes, found.mask, i), owners_of(found.owner[i], owners.start)
-        unplain = mask & ~load(lanes, plain, 0)
-        events, others = count(mask), count(unplain) if some(unplain) else 0
-        single += others * each
-        total += events * each
-        late += 0 if found.known[i] else events - others
-    return late, single, total
+        clause, found.owner[i] = found.clause[i], scene.postings.record_owner[found.record[i]]
+        if clause >= 0:
+            found.known[i], found.points[i] = scores.score_plain[clause] == 0, scores.clause_points[clause]
+        else:
+            found.known[i], found.points[i] = True, found.points[i] + priority_of(found.owner[i], scene)
 
 
 @kernel
-def settle(lanes, n, plain, scene, found, hits, size, singles):  # type: ignore[no-untyped-def]
+def tally(lanes, n, scene, found):  # type: ignore[no-untyped-def]
+    """Return the fields of `Tally` for the first ``n`` hits; those that may have to be scored are wide afterwards."""
+    plain, late, single, total = scene.memory.plain, np.int64(0), np.int64(0), np.int64(0)
+    are_plain = not some(load(lanes, scene.chunk.masks, ALL) & ~load(lanes, plain, 0))
+    for i in range(n):
+        events, each = events_of_hit(lanes, found, i), owners_of(found.owner[i], scene.owners.start)
+        total += events * each
+        if not (are_plain and found.known[i]):
+            widen(lanes, found, i, scene.memory.parties)
+            others = 0 if are_plain else count(load(lanes, found.mask, i) & ~load(lanes, plain, 0))
+            single += others * each
+            late += 0 if found.known[i] else events - others
+    return n, late, single, total
+
+
+@kernel
+def settle(lanes, n, scene, found, hits, size, singles):  # type: ignore[no-untyped-def]
     """Append the first ``n`` hits, scored, to ``hits``, which has ``size``, and matches to ``singles``.
 
     Returns
@@ -145,9 +157,10 @@ def settle(lanes, n, plain, scene, found, hits, size, singles):  # type: ignore[
     size, written
         How many hits and how many single matches there are then.
     """
-    memory, owners, written = scene.memory, scene.owners, 0
+    memory, owners, plain, written = scene.memory, scene.owners, scene.memory.plain, 0
+    are_plain = not some(load(lanes, scene.chunk.masks, ALL) & ~load(lanes, plain, 0))
     for i in range(n):
-        _fetch_ahead(i, n, scene, found)
+        _fetch_ahead(i, n, are_plain, scene, found)
         if found.known[i]:
             size += _keep(lanes, i, plain, found, hits, size)
         elif _split(lanes, i, plain, scene, found):
@@ -157,7 +170,7 @@ def settle(lanes, n, plain, scene, found, hits, size, singles):  # type: ignore[
             for k in range(_score(lanes, i, load(lanes, plain, 0), scene, found)):
                 if memory.points[k] != NO_MATCH:
                     size = _gather(lanes, found.owner[i], memory.points[k], memory.scored[k], hits, begin, size)
-        for k in range(_score(lanes, i, ~load(lanes, plain, 0), scene, found)):
+        for k in range(0 if are_plain else _score(lanes, i, ~load(lanes, plain, 0), scene, found)):
             if memory.points[k] != NO_MATCH:
                 event = scene.first + memory.scored[k]
                 written = _put(event, found.owner[i], memory.points[k], owners, singles, written)
@@ -165,8 +178,28 @@ def settle(lanes, n, plain, scene, found, hits, size, singles):  # type: ignore[
 
 
 @kernel
+def keep_below(lanes, hits, size, most, owners, parties):  # type: ignore[no-untyped-def]
+    """Keep the hits that score ``most`` at most, all wide; return how many they and their owners are.
+
+    Gaps are filled from the end, so that few masks are moved, be few hits kept or many.
+    """
+    n, owned = np.int64(0), np.int64(0)
+    while n < size:
+        if hits.points[n] > most:
+            size -= 1
+            if hits.points[size] > most:
+                continue
+            hits.owner[n], hits.points[n], hits.thin[n] = hits.owner[size], hits.points[size], hits.thin[size]
+            if hits.thin[n] == WIDE:
+                store(load(lanes, hits.mask, size), hits.mask, n)
+        widen(lanes, hits, n, parties)
+        n, owned = n + 1, owned + owners_of(hits.owner[n], owners.start)
+    return n, owned
+
+
+@kernel
 def scatter(lanes, base, owners, hits, size, events, singles):  # type: ignore[no-untyped-def]
-    """Write the first ``size`` hits as single matches; ``events``, int64 [64 W], is memory to work with."""
+    """Write the first ``size`` hits, wide ones, as single matches; ``events``, int64 [64 W], is memory to work with."""
     n = 0
     for i in range(size):
         for k in range(list_members(lanes, hits.mask[i], events)):
@@ -189,15 +222,18 @@ def _put(event, word, points, owners, singles, n):  # type: ignore[no-untyped-de
 
 
 @inlined
-def _fetch_ahead(i, n, scene, found):  # type: ignore[no-untyped-def]
+def _fetch_ahead(i, n, are_plain, scene, found):  # type: ignore[no-untyped-def]
     """Begin to fetch by what later hits score."""
     scores = scene.scores
-    prefetch(scene.postings.words, found.word[min(i + _AHEAD, n - 1)])  # type: ignore[no-untyped-call]
-    later, soon = found.clause[min(i + 2 * _AHEAD, n - 1)], found.clause[min(i + _AHEAD, n - 1)]
+    near, far = min(i + _AHEAD, n - 1), min(i + 2 * _AHEAD, n - 1)
+    if not are_plain:
+        prefetch(scene.postings.words, found.word[near])  # type: ignore[no-untyped-call]
+    # for what need not be scored the first clause is fetched, which is at hand: that spares a guess
+    later = found.clause[far] * np.int64(not (are_plain & found.known[far]))
+    soon = found.clause[near] * np.int64(not (are_plain & found.known[near]))
     if later >= 0:
         prefetch(scores.score_start, later)  # type: ignore[no-untyped-call]
-        prefetch(scores.score_plain, later)  # type: ignore[no-untyped-call]
-        prefetch(scores.clause_points, later)  # type: ignore[no-untyped-call]
+        prefetch(scores.clause_scoring, later)  # type: ignore[no-untyped-call]
     if soon >= 0:
         start = scores.score_start[soon]
         prefetch(scores.score_program, start)  # type: ignore[no-untyped-call]
@@ -207,8 +243,10 @@ def _fetch_ahead(i, n, scene, found):  # type: ignore[no-untyped-def]
 @inlined
 def _keep(lanes, i, plain, found, hits, size):  # type: ignore[no-untyped-def]
     """Write plain events' part of hit ``i`` at ``size``; return 1, or 0 if there is none."""
+    hits.owner[size], hits.points[size], hits.thin[size] = found.owner[i], found.points[i], found.thin[i]
+    if found.thin[i] != WIDE:
+        return np.int64(1)
     mask = load(lanes, found.mask, i) & load(lanes, plain, 0)
-    hits.owner[size], hits.points[size] = found.owner[i], found.points[i]
     store(mask, hits.mask, size)
     return np.int64(some(mask))
 
@@ -237,7 +275,7 @@ def _keep_classes(lanes, owner, classes, hits, size):  # type: ignore[no-untyped
         mask = load(lanes, classes.mask, (0, c))
         store(mask, hits.mask, size)
         if some(mask):
-            hits.owner[size], hits.points[size] = owner, classes.points[0, c]
+            hits.owner[size], hits.points[size], hits.thin[size] = owner, classes.points[0, c], WIDE
             size += 1
     return size
 
@@ -249,7 +287,7 @@ def _gather(lanes, owner, got, event, hits, begin, size):  # type: ignore[no-unt
     while at < size and hits.points[at] != got:
         at += 1
     if at == size:
-        hits.owner[at], hits.points[at] = owner, got
+        hits.owner[at], hits.points[at], hits.thin[at] = owner, got, WIDE
         store(everywhere(lanes, 0), hits.mask, at)
         size += 1
     hits.mask[at, event >> 6] |= np.uint64(1) << np.uint64(event & 63)

@@ -16,6 +16,7 @@ from index.arrays import Int32s as Int32s
 from index.arrays import Int64s as Int64s
 from index.arrays import UInt8s as UInt8s
 from index.arrays import UInt16s as UInt16s
+from index.arrays import UInt32s as UInt32s
 from index.arrays import UInt64s as UInt64s
 from index.kernel import bundle
 
@@ -237,6 +238,7 @@ class PostingArrays(NamedTuple):
     attribute_limit: Float64s
 
 
+@bundle
 class ScoreArrays(NamedTuple):
     """How the clauses of general records score.
 

@@ -1,163 +1,196 @@
-"""The matches of hits of few scores, listed by event: each event sorts its own, instead of all hits once.
+"""The matches of a chunk's best scores, listed by event: each event sorts its own, instead of all hits once.
 
 What dealing costs is that every event looks at a word for every 64 owners that any event of the chunk has. Where each
-has few of them, as of standing queries for words of which every text has others, it is less to copy the lists of the
-owners that it meets one behind the other and to sort those, score by score.
+has few of them it is less to copy the owners that it meets one behind the other and to sort those, score by score. What
+asks for more scores more and is met by fewer events, so hits are listed from some score up and dealt below it
+(`surveying.py` says from which): an event's listed matches come before its dealt ones, and nothing is merged.
 """
 
 from __future__ import annotations
 
-import math
-from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
 
-from index.block.answers import Classes, stretches
-from index.block.bits import lowest_bit
+from index.block import pages
+from index.block.answers import Classes
+from index.block.bits import lowest_bit, without_lowest
+from index.block.digits import DIGITS, sort_ordinals
 from index.block.hits import Hits
-from index.block.layout import Int32s, Int64s, UInt64s
-from index.block.owner_lists import Owners, is_dead, list_of
-from index.kernel import inlined, kernel
+from index.block.layout import Int32s, Int64s, UInt16s
+from index.block.ordering import insert
+from index.block.owner_lists import Owners, has_other_clauses, is_dead, list_of
+from index.block.parties import word_of_hit, words_of_hit
+from index.block.prefetching import LINE, prefetch
+from index.block.streaming import write_past
+from index.kernel import bundle, inlined, kernel
+from index.matches import Matches
 
-_SORTED_BIT, _SORTED = 0.17, -0.35
-"""To copy and sort an event's matches takes so many ns each, for every bit of their number, and so many besides."""
-
-_HIT = 2.5
-"""To list takes so many ns besides for each word of the hits' masks, which are put in order and read twice."""
-
-_WORD, _OWNER = 2.2, 14.0
-"""To deal takes so many ns for each event and 64 owners, and for each owner of a hit."""
-
-_LEAST = 64
-"""For fewer matches an event nothing else is thought of."""
-
-_SCORES = 16
-"""Hits of more scores are dealt."""
+SCORES = 16
+"""Hits of more scores are not listed."""
 
 
 class Listed(NamedTuple):
-    """The matches of a chunk's plain events, still as hits, none of whose owners has another clause.
-
-    Attributes
-    ----------
-    first
-        The chunk's first event.
-    owner, mask
-        int32 [hits], uint64 [hits, W]: as in `index.block.hits.Hits`, by score falling.
-    bounds, points
-        int64 [scores + 1], int64 [scores]: where the hits of each score begin, and the score.
-    owners
-        Who the owners are.
-    counts
-        int64 [events, scores]: how many matches each event has with each score.
-    """
+    """Matches of a chunk's plain events, written; ``first`` is its first event, and each has a run for every score."""
 
     first: int
-    owner: Int32s
-    mask: UInt64s
-    bounds: Int64s
-    points: Int64s
-    owners: Owners
-    counts: Int64s
+    ready: Matches
+    classes: Classes
 
     @property
-    def classes(self) -> Classes:
+    def counts(self) -> Int64s:
         """See `index.block.answers.Part`."""
-        return Classes(self.points, self.counts)
+        return self.classes.sizes
 
     def write(self, places: Int64s, subscription: Int32s, score: Int64s) -> None:
         """See `index.block.answers.Part`."""
-        for (low, high), points in zip(pairwise(self.bounds.tolist()), self.points.tolist(), strict=True):
-            begin = places.tolist()
-            write_lists(self.owner[low:high], self.mask[low:high], self.owners, places, subscription)
-            for start, stop in zip(begin, places.tolist(), strict=True):
-                subscription[start:stop].sort()
-                if len(score):
-                    score[start:stop] = points
+        copy_runs(self.ready.subscription, *self.classes, places, subscription, score)
 
 
-def listed(hits: Hits, size: int, matches: int, owned: int, owners: Owners, first: int, events: int) -> Listed | None:
-    """Return the matches of a chunk's plain events if that takes less than to deal them, else None.
+@bundle
+class _Lists(NamedTuple):
+    """Lists at work.
+
+    Attributes
+    ----------
+    hits, size, least
+        Of the first ``size`` hits those are listed that score ``least`` or more.
+    owners, parties
+        Who their owners and their events are.
+    points, places
+        int64 [SCORES], [SCORES, events]: the scores as they were met; how long each list is, later where it goes on.
+    """
+
+    hits: Hits
+    size: int
+    least: int
+    owners: Owners
+    parties: UInt16s
+    points: Int64s
+    places: Int64s
+
+
+def listed(
+    hits: Hits, size: int, least: int, owners: Owners, parties: UInt16s, first: int, events: int
+) -> Listed | None:
+    """Return the matches that score ``least`` or more; None of no or many scores, or owners with other clauses.
 
     Parameters
     ----------
-    hits, size, matches
-        The hits, how many of them are written, and how many matches they are.
-    owned, owners
-        How many owners they have, dead ones included; who these are.
+    hits, size
+        The hits, and how many of them are written.
+    owners, parties
+        Who their owners and their events are.
     first, events
         The chunk's first event, and how many it has.
     """
-    if not is_less(matches, owned, events, size * hits.mask.shape[1]) or not _are_single(hits.owner[:size], owners):
+    lanes = (0,) * hits.mask.shape[1]
+    lists = _Lists(hits, size, least, owners, parties, np.empty(SCORES, np.int64), np.zeros((SCORES, events), np.int64))
+    scores, matches = count_lists(lanes, lists)
+    if not scores:
         return None
-    order = np.argsort(~hits.points[:size], kind="stable")
-    points = hits.points[order]
-    bounds = stretches(points)
-    if len(bounds) - 1 > _SCORES:
-        return None
-    owner, mask = hits.owner[order], hits.mask[order]
-    counts = np.zeros((len(bounds) - 1, events), np.int64)
-    for score, (low, high) in enumerate(pairwise(bounds.tolist())):
-        count_lists(owner[low:high], mask[low:high], owners, counts[score])
-    return Listed(first, owner, mask, bounds, points[bounds[:-1]], owners, counts.T.copy())
+    points, run = np.empty(events * scores, np.int64), np.empty(events * scores + 1, np.int64)
+    subscription = pages.unaligned(matches, np.int32)
+    longest = write_lists(lanes, lists, scores, points, run, subscription)
+    if longest > 1:
+        sort_runs(subscription, run, owners.subscriptions, pages.unaligned(longest + DIGITS, np.int32))
+    classes = Classes(points[:scores], (run[1:] - run[:-1]).reshape(events, scores))
+    return Listed(first, Matches(run[::scores].copy(), subscription, points, run), classes)
 
 
-def is_less(matches: int, owned: int, events: int, words: int) -> bool:
-    """Return whether to list so many events' matches takes less than to deal them from so many owners' hits.
-
-    Parameters
-    ----------
-    matches, owned, events, words
-        How many matches, owners of hits, events, and words of the hits' masks there are.
-    """
-    each = matches / max(events, 1)
-    if each < _LEAST:
-        return False
-    to_list = matches * (_SORTED_BIT * math.log2(each) + _SORTED) + _HIT * words
-    return to_list < _WORD * events * owned / 64 + _OWNER * owned
-
-
-def _are_single(owner: Int32s, owners: Owners) -> bool:
-    """Return whether none of the owners has another clause."""
-    if (owner[owner >= 0] & 1).any():
-        return False
-    return not (owners.listed[owners.start[-1 - owner[owner < 0]]] & 1).any()
+@inlined
+def place_among(points, scores, got):  # type: ignore[no-untyped-def]
+    """Return the place of a score among the first ``scores``; that number if it is none of them."""
+    place = scores
+    for i in range(SCORES):  # all of them, which is done at once and without a guess
+        place = min(place, i if points[i] == got else SCORES)
+    return place
 
 
 @kernel
-def count_lists(owner, mask, owners, sizes):  # type: ignore[no-untyped-def]
-    """Add up how many owners alive the hits of each event have."""
-    for i in range(len(owner)):
-        each = np.int64(1)
-        if owner[i] < 0:
-            first, stop = list_of(owner[i], owners.start)
-            each = stop - first
-            for j in range(first, stop if len(owners.dead) else first):
-                each -= np.int64(is_dead(owners.listed[j], owners))
-        for x in range(mask.shape[1]):
-            bits = mask[i, x]
+def count_lists(lanes, lists):  # type: ignore[no-untyped-def]
+    """Note the scores and how long the lists are; return how many scores and matches there are, zeros if unable."""
+    hits, scores, score, matches = lists.hits, np.int64(0), np.int64(0), np.int64(0)
+    for i in range(lists.size):
+        if hits.points[i] < lists.least:
+            continue
+        if hits.points[i] != lists.points[score]:
+            score = place_among(lists.points, scores, hits.points[i])
+        if score == SCORES or has_other_clauses(hits.owner[i], lists.owners):
+            return np.int64(0), np.int64(0)
+        lists.points[score], scores = hits.points[i], max(scores, score + 1)
+        each, words, sizes = _alive(hits.owner[i], lists.owners), words_of_hit(lanes, hits, i), lists.places[score]
+        while words != np.uint64(0):
+            party, bits = word_of_hit(hits, i, lowest_bit(words))  # type: ignore[no-untyped-call]
+            words = without_lowest(words)  # type: ignore[no-untyped-call]
             while bits != np.uint64(0):
-                sizes[64 * x + lowest_bit(bits)] += each  # type: ignore[no-untyped-call]
-                bits &= bits - np.uint64(1)
+                sizes[np.int64(lists.parties[party + lowest_bit(bits)])] += each  # type: ignore[no-untyped-call]
+                bits, matches = without_lowest(bits), matches + each  # type: ignore[no-untyped-call]
+    return scores, matches
 
 
 @kernel
-def write_lists(owner, mask, owners, places, subscription):  # type: ignore[no-untyped-def]
-    """Write the owners of each event's hits one behind the other, from its place on, and move the place."""
-    for i in range(len(owner)):
-        for x in range(mask.shape[1]):
-            bits = mask[i, x]
+def write_lists(lanes, lists, scores, points, run, subscription):  # type: ignore[no-untyped-def]
+    """Write the counted lists as the runs of `index.matches.Matches`, not sorted; return how long the longest is."""
+    hits, score = lists.hits, np.int64(0)
+    longest = _lay_out(lists, scores, points, run)
+    for i in range(lists.size):
+        if hits.points[i] < lists.least:
+            continue
+        if hits.points[i] != lists.points[score]:
+            score = place_among(lists.points, scores, hits.points[i])
+        owner, words, places = hits.owner[i], words_of_hit(lanes, hits, i), lists.places[score]
+        while words != np.uint64(0):
+            party, bits = word_of_hit(hits, i, lowest_bit(words))  # type: ignore[no-untyped-call]
+            words = without_lowest(words)  # type: ignore[no-untyped-call]
             while bits != np.uint64(0):
-                event = 64 * x + lowest_bit(bits)  # type: ignore[no-untyped-call]
-                bits &= bits - np.uint64(1)
-                places[event] = _append(owner[i], owners, subscription, places[event])
+                event = np.int64(lists.parties[party + lowest_bit(bits)])  # type: ignore[no-untyped-call]
+                places[event] = _append(owner, lists.owners, subscription, places[event])
+                bits = without_lowest(bits)  # type: ignore[no-untyped-call]
+    return longest
+
+
+@kernel
+def _lay_out(lists, scores, points, run):  # type: ignore[no-untyped-def]
+    """Give each list its run, event by event and scores falling, turn its length into its place; return the most."""
+    for i in range(scores):
+        points[i] = lists.points[i]
+    insert(points[:scores])
+    for i in range(scores // 2):
+        points[i], points[scores - 1 - i] = points[scores - 1 - i], points[i]
+    run[0], longest = 0, np.int64(0)
+    for at in range(len(points)):
+        event, points[at] = at // scores, points[at % scores]
+        score = place_among(lists.points, scores, points[at])
+        run[at + 1], lists.places[score, event] = run[at] + lists.places[score, event], run[at]
+        longest = max(longest, run[at + 1] - run[at])
+    return longest
+
+
+@kernel
+def sort_runs(subscription, run, stop, spare):  # type: ignore[no-untyped-def]
+    """Sort each run; see `sort_ordinals`."""
+    for at in range(len(run) - 1):
+        sort_ordinals(subscription[run[at] : run[at + 1]], stop, spare)
+
+
+@inlined
+def _alive(word, owners):  # type: ignore[no-untyped-def]
+    """Return how many of a hit's owners are alive."""
+    if word >= 0:
+        return np.int64(1)
+    first, stop = list_of(word, owners.start)
+    alive = stop - first
+    for j in range(first, stop if len(owners.dead) else first):
+        alive -= np.int64(is_dead(owners.listed[j], owners))
+    return alive
 
 
 @inlined
 def _append(word, owners, subscription, place):  # type: ignore[no-untyped-def]
     """Write who owns a hit, the dead ones of a list left out, from a place on; return where they end."""
     if word >= 0:
+        prefetch(subscription, place + 2 * LINE)  # type: ignore[no-untyped-call]
         subscription[place] = word >> 1
         return place + 1
     first, stop = list_of(word, owners.start)
@@ -170,3 +203,16 @@ def _append(word, owners, subscription, place):  # type: ignore[no-untyped-def]
             subscription[place] = owners.listed[j] >> 1
             place += 1
     return place
+
+
+@kernel
+def copy_runs(found, points, sizes, places, subscription, score):  # type: ignore[no-untyped-def]
+    """Copy the runs of the i-th event to its place; their scores too, if there is room for any."""
+    start = 0
+    for event in range(len(places)):
+        for i in range(len(points)):
+            place, size = places[event], sizes[event, i]
+            write_past(found[start:], size, subscription, place)
+            if len(score):
+                score[place : place + size] = points[i]
+            places[event], start = place + size, start + size

@@ -58,6 +58,8 @@ class Chunk(NamedTuple):
         This chunk's stamp.
     first_in, first_range, first_outside
         Where the ``in`` rows, the range rows and, last among these, the rows of what is outside a list begin.
+    exact
+        Whether a bit of a filter says yes for sure: filters are set, and each row has a bit of its own.
     ranks
         What the events have on ladders.
     """
@@ -68,6 +70,7 @@ class Chunk(NamedTuple):
     first_in: int
     first_range: int
     first_outside: int
+    exact: bool
     ranks: RankTables
 
 

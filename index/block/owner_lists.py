@@ -14,7 +14,7 @@ import numpy.typing as npt
 
 from index.block.bits import packed
 from index.block.layout import Int32s, Int64s, UInt64s
-from index.kernel import bundle, inlined, kernel
+from index.kernel import bundle, inlined
 
 
 @bundle
@@ -63,7 +63,13 @@ def first_owner(word, postings):  # type: ignore[no-untyped-def]
 @inlined
 def has_live_owner(word, owners):  # type: ignore[no-untyped-def]
     """Return whether some owner may be alive; those of a list are asked one by one when they are written."""
-    return word < 0 or not is_dead(word, owners)
+    return len(owners.dead) == 0 or word < 0 or not is_dead(word, owners)
+
+
+@inlined
+def has_other_clauses(word, owners):  # type: ignore[no-untyped-def]
+    """Return whether a record's owners may match by another clause as well."""
+    return (word if word >= 0 else owners.listed[owners.start[-1 - np.int64(word)]]) & 1 != 0
 
 
 @inlined
@@ -80,12 +86,3 @@ def owners_of(word, start):  # type: ignore[no-untyped-def]
         return np.int64(1)
     first, stop = list_of(word, start)
     return stop - first
-
-
-@kernel
-def count_owners(word, n, start):  # type: ignore[no-untyped-def]
-    """Return how many owners the first ``n`` words stand for, the dead ones of lists included."""
-    total = np.int64(0)
-    for i in range(n):
-        total += owners_of(word[i], start)
-    return total

@@ -35,16 +35,22 @@ _free: list[tuple[int, mmap.mmap]] = []
 _clock = itertools.count()
 
 
-def empty(shape: int | tuple[int, ...], kind: type[Any]) -> npt.NDArray[Any]:
-    """Return an array that holds anything."""
+def empty(shape: int | tuple[int, ...], kind: type[Any], boundary: int = LINE_BYTES) -> npt.NDArray[Any]:
+    """Return an array that holds anything, and begins at a multiple of so many bytes."""
     dtype = np.dtype(kind)
     size = (math.prod(shape) if isinstance(shape, tuple) else shape) * dtype.itemsize
     now = next(_clock)
     if _free:
         _forget(now)
-    room = np.empty(size + LINE_BYTES, np.uint8) if size < LARGE else _pages(size + _HUGE)
-    first = -room.ctypes.data % (LINE_BYTES if size < LARGE else _HUGE)
+    room = np.empty(size + boundary, np.uint8) if size < LARGE else _pages(size + _HUGE)
+    first = -room.ctypes.data % (boundary if size < LARGE else _HUGE)
     return room[first : first + size].view(dtype).reshape(shape)
+
+
+def unaligned(shape: int | tuple[int, ...], kind: type[Any]) -> npt.NDArray[Any]:
+    """Do the same, but let a small array begin anywhere: it is made in a tenth of the time, which one event feels."""
+    size = (math.prod(shape) if isinstance(shape, tuple) else shape) * np.dtype(kind).itemsize
+    return empty(shape, kind) if size >= LARGE else np.empty(shape, kind)
 
 
 def zeros(shape: int | tuple[int, ...], kind: type[Any]) -> npt.NDArray[Any]:
@@ -56,10 +62,7 @@ def zeros(shape: int | tuple[int, ...], kind: type[Any]) -> npt.NDArray[Any]:
 
 def grown(array: npt.NDArray[Any], size: int, room: int) -> npt.NDArray[Any]:
     """Return an array that begins with the first ``size`` rows of this one, and has twice as many or ``room``."""
-    shape = max(room, 2 * size), *array.shape[1:]
-    # for a few rows, as of one event, an array that begins anywhere is made sooner
-    is_large = math.prod(shape) * array.itemsize >= LARGE
-    longer = empty(shape, array.dtype.type) if is_large else np.empty(shape, array.dtype)
+    longer = unaligned((max(room, 2 * size), *array.shape[1:]), array.dtype.type)
     longer[:size] = array[:size]
     return longer
 

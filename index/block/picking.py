@@ -6,18 +6,24 @@ elsewhere ordinals are picked as short numbers, where these can say them and the
 
 from __future__ import annotations
 
+import mmap
 from typing import NamedTuple
 
 import numpy as np
 
+from index.block import pages
 from index.block.bits import lowest_bit, ones, without_lowest
 from index.block.layout import Bools, Int32s, Int64s, UInt16s
+from index.block.prefetching import prefetch
 from index.block.selecting import has_short_way, list_words, select, select_near
 from index.block.streaming import write_lines, write_past
 from index.kernel import bundle, inlined, kernel
 
-SPARSE, SHORT, WHOLE = 0, 1, 2
-"""How hits of a piece are picked: by the words that are not zero, by short numbers, or as they are."""
+SPARSE, SHORT, WHOLE, GAPS = range(4)
+"""How hits of a piece are picked: by the words that are not zero, by short numbers, as they are, from gap to gap."""
+
+_NEARLY_ALL = 63.8
+"""Where words have so many bits, as of subscriptions that only exclude, what lies between gaps is copied."""
 
 _FEW_BITS, _FEW_BITS_SHORT = 3.0, 0.5
 """Words of fewer bits are picked bit by bit; where the processor picks short numbers, a whole word takes less."""
@@ -72,11 +78,15 @@ class Room(NamedTuple):
     @classmethod
     def of(cls, hits: int) -> Room:
         """Return room for pieces of at most so many hits."""
-        return cls(np.empty(hits + 64, np.int32), np.empty(hits + 64, np.int64), np.empty(hits // 64 + 9, np.int32))
+        # only the beginning is in use, by unaligned stores, which are slow where they cross the end of a page
+        ordinals, scores = (pages.empty(hits + 64, kind, mmap.PAGESIZE) for kind in (np.int32, np.int64))
+        return cls(ordinals, scores, np.empty(hits // 64 + 9, np.int32))
 
 
 def way_of(bits: float, near: Near, piece: tuple[int, int]) -> int:
     """Return how to pick the hits of a piece, of which an event has so many bits a word on the average."""
+    if bits > _NEARLY_ALL:
+        return GAPS
     if not has_short_way():
         return SPARSE if bits < _FEW_BITS else WHOLE
     return SPARSE if bits < _FEW_BITS_SHORT else SHORT if near.has(piece) else WHOLE
@@ -125,6 +135,8 @@ def write_piece(turned, piece, way, ordinal, near, points, room, places, subscri
         begin = places[i]
         if way == SHORT:
             end = _pick_short(turned, i, first, stop, ordinal, near, room.ordinals, subscription, begin)
+        elif way == GAPS:
+            end = _copy_between_gaps(turned, i, first, stop, ordinal, subscription, begin)
         elif way == SPARSE:
             end = begin + _pick_sparse(turned, i, first, stop, ordinal, room.words, room.ordinals)
             write_past(room.ordinals, end - begin, subscription, begin)
@@ -155,6 +167,21 @@ def _pick(turned, event, first, stop, values, room, out, place):  # type: ignore
     n = select(values, word << 6, between(bits, word << 6, first, stop), room, n)  # type: ignore[no-untyped-call]
     write_past(room, n, out, place)
     return place + n
+
+
+@inlined
+def _copy_between_gaps(turned, event, first, stop, values, out, place):  # type: ignore[no-untyped-def]
+    """Do the same where the event has nearly all."""
+    start = first
+    for word in range(first >> 6, (stop + 63) >> 6):
+        gaps = between(~turned[event, word], word << 6, first, stop)
+        while gaps != np.uint64(0):
+            gap = (word << 6) + lowest_bit(gaps)  # type: ignore[no-untyped-call]
+            prefetch(out, place + gap - start)  # type: ignore[no-untyped-call]
+            write_past(values[start:], gap - start, out, place)
+            place, start, gaps = place + gap - start, gap + 1, without_lowest(gaps)  # type: ignore[no-untyped-call]
+    write_past(values[start:], stop - start, out, place)
+    return place + stop - start
 
 
 @inlined

@@ -18,7 +18,7 @@ LINE = 16
 
 
 def prefetch(array, row):  # type: ignore[no-untyped-def]
-    """Begin to fetch the start of a row, whose number is not below 0 and at most that of the array's end."""
+    """Begin to fetch the start of a row, whose number is not below 0; beyond the array's end it does no harm."""
 
 
 @inlined

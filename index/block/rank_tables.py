@@ -14,7 +14,7 @@ import numpy as np
 
 from index.block.layout import Int32s, Int64s, UInt64s
 from index.kernel import bundle, inlined, kernel
-from index.slices import starts_of
+from index.prepared import prepared
 
 CELLS = 4
 """Guides a rank at hand: most cells have none then, so that a place is found without steps."""
@@ -43,9 +43,9 @@ class RankTables(NamedTuple):
     masks
         uint64 [..., W]: the tables.
     row
-        int64 [ladders]: the ladder's row of ``held``; of ladders without a rank the last, where nobody has one.
+        int64 [ladders]: the ladder's row of ``held``; of ladders without a rank row 0, where nobody has one.
     held
-        int32 [ladders with ranks + 1, 64 W]: each event's rank or -1, of no meaning where some event has several.
+        int32 [ladders with ranks + 1, 64 W + 1]: each event's rank or -1, of no meaning where some event has several.
     """
 
     first: Int64s
@@ -71,48 +71,71 @@ class RankTables(NamedTuple):
         ladders, words
             How many ladders the segment has; W.
         """
-        new = np.ones(len(rank), np.bool_)
-        new[1:] = (ladder[1:] != ladder[:-1]) | (rank[1:] != rank[:-1])
-        size = np.bincount(ladder[new], minlength=ladders)
-        first = np.cumsum(size) - size
-        several = np.zeros(ladders, np.uint64)
-        _mark_several(ladder, event, np.zeros((ladders, words), np.uint64), several)
-        levels = np.frexp(size)[1].astype(np.int64)  # the bit length
-        rows = np.where(several != 0, levels * size, 2 * size + 1)
-        table = np.cumsum(rows) - rows
-        masks = np.zeros((int(rows.sum()), words), np.uint64)
-        _fill_tables(table[ladder] + np.cumsum(new) - 1 - first[ladder], event, size, several, table, masks)
-        ranks, shift = rank[new], np.zeros(ladders, np.int64)
-        guide = starts_of(CELLS * size, ladders)
-        guides = np.zeros(guide[-1], np.int32)
-        _fill_guides(first, size, ranks, guide, shift, guides)
-        row = np.where(size > 0, np.cumsum(size > 0) - 1, (size > 0).sum())
-        held = np.full((row.max(initial=0) + 1, 64 * words), -1, np.int32)
-        held[row[ladder], event] = rank
-        return cls(first, size, several, table, guide, shift, guides, ranks, masks, row, held)
+        first, size, table, shift, row = np.zeros((5, ladders), np.int64)
+        several, guide = np.zeros(ladders, np.uint64), np.zeros(ladders + 1, np.int64)
+        _count_ranks(ladder, rank, event, np.zeros((ladders, words), np.uint64), size, several)
+        ranks, rows, used = _lay_out(size, several, first, table, guide, row)
+        guides, distinct = np.empty(CELLS * ranks, np.int32), np.empty(ranks, np.int32)
+        masks, held = np.zeros((rows, words), np.uint64), np.full((used + 1, 64 * words + 1), -1, np.int32)
+        tables = cls(first, size, several, table, guide, shift, guides, distinct, masks, row, held)
+        _fill(ladder, rank, event, tables)
+        return tables
 
     @classmethod
     @cache
     def none(cls, words: int) -> RankTables:
         """Return the tables of no ladders, which are always the same."""
         nothing = np.zeros(0, np.int32)
-        return cls.of(nothing, nothing, nothing, 0, words)
+        return prepared(cls.of(nothing, nothing, nothing, 0, words))
 
 
 @kernel
-def _mark_several(ladder, event, seen, several):  # type: ignore[no-untyped-def]
+def _count_ranks(ladder, rank, event, seen, size, several):  # type: ignore[no-untyped-def]
+    """Count each ladder's distinct ranks, and mark those of which some event has several."""
     for i in range(len(ladder)):
+        size[ladder[i]] += np.int64(_is_new(i, ladder, rank))
         word, bit = event[i] >> 6, np.uint64(1) << np.uint64(event[i] & 63)
         if seen[ladder[i], word] & bit:
             several[ladder[i]] = ~np.uint64(0)
         seen[ladder[i], word] |= bit
 
 
+@inlined
+def _is_new(i, ladder, rank):  # type: ignore[no-untyped-def]
+    return i == 0 or ladder[i] != ladder[i - 1] or rank[i] != rank[i - 1]
+
+
 @kernel
-def _fill_tables(place, event, count, several, table, masks):  # type: ignore[no-untyped-def]
-    """Fill the rows of the ranks, then of each ladder the others from those."""
-    for i in range(len(place)):
-        masks[place[i], event[i] >> 6] |= np.uint64(1) << np.uint64(event[i] & 63)
+def _lay_out(size, several, first, table, guide, row):  # type: ignore[no-untyped-def]
+    """Write where each ladder's parts begin; return how many ranks, rows of tables and ladders with ranks there are."""
+    ranks, rows, used = np.int64(0), np.int64(0), np.int64(0)
+    for ladder in range(len(size)):
+        n, levels = size[ladder], 0
+        while n >> levels:
+            levels += 1
+        first[ladder], table[ladder], guide[ladder + 1] = ranks, rows, CELLS * (ranks + n)
+        ranks, rows = ranks + n, rows + (levels * n if several[ladder] else 2 * n + 1)
+        used += np.int64(n > 0)
+        row[ladder] = used if n else 0
+    return ranks, rows, used
+
+
+@kernel
+def _fill(ladder, rank, event, tables):  # type: ignore[no-untyped-def]
+    """Enter the ranks and their events, then all that follows from these."""
+    place = np.int64(-1)
+    for i in range(len(ladder)):
+        place += np.int64(_is_new(i, ladder, rank))
+        tables.rank[place] = tables.held[tables.row[ladder[i]], event[i]] = rank[i]
+        own = tables.table[ladder[i]] + place - tables.first[ladder[i]]
+        tables.masks[own, event[i] >> 6] |= np.uint64(1) << np.uint64(event[i] & 63)
+    _fill_tables(tables.size, tables.several, tables.table, tables.masks)
+    _fill_guides(tables.first, tables.size, tables.rank, tables.guide, tables.shift, tables.guides)
+
+
+@kernel
+def _fill_tables(count, several, table, masks):  # type: ignore[no-untyped-def]
+    """Fill each ladder's other rows from those of its ranks."""
     for ladder in range(len(count)):
         if several[ladder]:
             _fill_levels(table[ladder], count[ladder], masks)

@@ -7,7 +7,8 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from index.block.matcher import BlockMatcher, Marked
+from index.block.matcher import BlockMatcher
+from index.block.scene import Scene
 from index.event_block import EventBlock
 
 
@@ -32,12 +33,12 @@ def candidates(matcher: BlockMatcher, block: EventBlock) -> tuple[npt.NDArray[np
     They are a superset of the matches.
     """
     postings, pairs = matcher.postings, []
-    for events, marked, listed in matcher.listings(block):
+    for events, scene, listed in matcher.listings(block):
         for at in range(listed):
-            group = marked.memory.live_group[at]
+            group = scene.memory.live_group[at]
             records = slice(*postings.group_record[group : group + 2])
             owners = np.unique([o for word in postings.record_owner[records].tolist() for o in _owners(matcher, word)])
-            pairs.append(np.stack(np.meshgrid(_reached(matcher, marked, at, events), owners), -1).reshape(-1, 2))
+            pairs.append(np.stack(np.meshgrid(_reached(matcher, scene, at, events), owners), -1).reshape(-1, 2))
     found = np.unique(np.concatenate([np.zeros((0, 2), np.int64), *pairs]), axis=0)
     return found[:, 0].astype(np.int32), found[:, 1].astype(np.int32)
 
@@ -45,9 +46,9 @@ def candidates(matcher: BlockMatcher, block: EventBlock) -> tuple[npt.NDArray[np
 def touched(matcher: BlockMatcher, block: EventBlock) -> Touched:
     """Return how much of the segment all matches of a block touch."""
     postings, records, words = matcher.postings, 0, 0
-    for _, marked, listed in matcher.listings(block):
-        held, groups = marked.chunk.masks, marked.memory.live_group[:listed]
-        both = held[marked.memory.live_row[:listed]] & held[postings.group_second[groups]]
+    for _, scene, listed in matcher.listings(block):
+        held, groups = scene.chunk.masks, scene.memory.live_group[:listed]
+        both = held[scene.memory.live_row[:listed]] & held[postings.group_second[groups]]
         groups = groups[both.any(axis=1)]
         records += int((postings.group_record[groups + 1] - postings.group_record[groups]).sum())
         words += int((postings.group_word[groups + 1] - postings.group_word[groups]).sum())
@@ -63,8 +64,8 @@ def _owners(matcher: BlockMatcher, word: int) -> list[int]:
     return (listed[start[-1 - word] : start[-word]] >> 1).tolist()  # type: ignore[no-any-return]
 
 
-def _reached(matcher: BlockMatcher, marked: Marked, at: int, events: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
+def _reached(matcher: BlockMatcher, scene: Scene, at: int, events: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
     """Return those of a chunk's events that reach a listed group."""
-    memory, held = marked.memory, marked.chunk.masks
+    memory, held = scene.memory, scene.chunk.masks
     bits = held[memory.live_row[at]] & held[matcher.postings.group_second[memory.live_group[at]]]
     return events[np.flatnonzero(np.unpackbits(bits.view(np.uint8), bitorder="little"))]

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from index.block import pages
 from index.block.lanes import everywhere, load, some, store
 from index.block.layout import ADD, CLOSE, OPEN_AND, TREE, Int64s, UInt8s, UInt64s
 from index.block.score_programs import two_words
@@ -50,7 +51,7 @@ class Classes(NamedTuple):
             np.zeros(frames, np.uint8),
             np.zeros(frames, np.int64),
             np.zeros((frames, CLASSES), np.int64),
-            np.zeros((frames, CLASSES, words), np.uint64),
+            pages.zeros((frames, CLASSES, words), np.uint64),
         )
 
 

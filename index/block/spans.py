@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 from itertools import pairwise
 from typing import Literal, NamedTuple
 
@@ -14,20 +15,20 @@ CHOSEN: tuple[Words, ...] = (1, 8, 32)
 
 
 class Span(NamedTuple):
-    """The block's ``chunk``-th chunk: events ``first`` to ``stop``, matched together with masks of ``words`` words.
+    """A chunk: events ``first`` to ``stop``, matched together with masks of ``words`` words.
 
     Events are numbered as in `index.block.translate.View`.
     """
 
-    chunk: int
     first: int
     stop: int
     words: Words
 
 
-def spans(cuts: Sequence[int], words: Words | None = None) -> list[Span]:
+@lru_cache(maxsize=64)
+def spans(cuts: tuple[int, ...], words: Words | None = None) -> Sequence[Span]:
     """Return the chunks between cuts, with masks of ``words`` words (None: as the number of events suggests)."""
-    return [Span(i, first, stop, words or fitting(stop - first)) for i, (first, stop) in enumerate(pairwise(cuts))]
+    return [Span(first, stop, words or fitting(stop - first)) for first, stop in pairwise(cuts)]
 
 
 def fitting(events: int) -> Words:

@@ -9,50 +9,53 @@ from __future__ import annotations
 
 import numpy as np
 
+from index.block.filters import LONG_GROUP, join_filters, unrefused
+from index.block.groups import pick_tier
 from index.block.lanes import everywhere, load, store
 from index.block.layout import LINEAR, NO_MATCH
 from index.block.literal_points import weight_of
 from index.block.masks import derive
 from index.block.members import list_members
+from index.block.needs import fill_levels, level_of
 from index.block.owner_lists import first_owner, has_live_owner, is_dead, list_of
+from index.block.places import place_of
 from index.block.prefetching import prefetch
 from index.block.ranking import is_outdone, need_floors, offer, too_late
-from index.block.records import FOUND, LONG_GROUP, many, one, place_of, screen, unrefused
+from index.block.records import FOUND, many, one
 from index.block.scoring import score
 from index.block.surplus import is_exact, limits, marks_of
-from index.block.walk import pick_tier
 from index.kernel import inlined, kernel
 from schemas.values import SCORE_SCALE
 
 FEW_RANKED = 4
 """A group that at most so many events reach is tested event by event, unless it is long: then it is one."""
 
+_STALE = 256
+"""After so many groups the levels of needs are filled anew."""
+
+_UNASKED = 64
+"""A filter passes over so many records before it is asked whether they have begun to come too late."""
+
 
 @kernel
-def find(lanes, scene, floor, touched, n, visited, alive_, best):  # type: ignore[no-untyped-def]
-    """Hold the best matches of a chunk; all tiers in one call, since to hand over so many arrays takes long.
+def find(lanes, scene, floor, touched, best):  # type: ignore[no-untyped-def]
+    """Hold the best matches of a chunk.
 
     Parameters
     ----------
     floor
         int64 [events]: what their matches have to score.
-    touched, n, visited
-        The rows that are set, how many, and when each shared group was last listed.
-    alive_
-        uint64 [2, W], room for the events that a tier may matter to, see `alive`.
+    touched
+        How many rows are set.
     """
-    chunk, postings, memory = scene.chunk, scene.postings, scene.memory
+    postings, alive_ = scene.postings, scene.memory.alive
     limits(scene.first, len(best.size), scene.entries, postings, best.surplus)
     marks = marks_of(best.surplus)
     need_floors(best, floor)
     for tier in range(len(postings.tier_bound)):
         if not alive(best, postings.tier_bound[tier], alive_):
             return
-        lists = memory.live_group, memory.live_row
-        groups = pick_tier(
-            lanes, touched, n, visited, tier, alive_, marks, chunk.masks, chunk.epoch, postings, *lists, 0
-        )
-        rank(lanes, scene, groups, alive_[0], best)
+        rank(lanes, scene, pick_tier(lanes, scene, touched, tier, marks, 0), postings.tier_bound[tier], best)
 
 
 @kernel
@@ -74,18 +77,21 @@ def alive(best, bound, masks):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def rank(lanes, scene, groups, alive_, best):  # type: ignore[no-untyped-def]
-    """Offer the matches of the listed groups."""
+def rank(lanes, scene, groups, most, best):  # type: ignore[no-untyped-def]
+    """Offer the matches of the listed groups of a tier whose bound is ``most``."""
     postings, memory = scene.postings, scene.memory
     for at in range(groups):
         group, p = memory.live_group[at], memory.live_row[at]
         q, word = postings.group_second[group], np.int64(postings.group_word[group])
         record, stop = np.int64(postings.group_record[group]), postings.group_record[group + 1]
         _fetch_ahead(at, groups, scene.chunk.masks, postings, memory)
+        if at % _STALE == 0:
+            fill_levels(lanes, best.need, most, memory.levels)
+        alive_ = memory.levels[level_of(postings.record_bound[record], most)]
         n = _reach(lanes, scene.chunk.masks, p, q, alive_, best, group, postings, memory.start, memory.few)
         memory.near.group[0] += 1
         if n > (1 if stop - record >= LONG_GROUP else FEW_RANKED):
-            _rank_many(lanes, p, q, record, stop, word, n, scene, best)
+            _rank_many(lanes, p, q, record, stop, word, n, most, scene, best)
             continue
         for i in range(n):
             _rank_one(memory.few[i], p, q, record, stop, word, scene, best)
@@ -153,16 +159,18 @@ def _rank_one(local, p, q, record, stop, word, scene, best):  # type: ignore[no-
 
 
 @inlined
-def _rank_many(lanes, p, q, record, stop, word, n, scene, best):  # type: ignore[no-untyped-def]
+def _rank_many(lanes, p, q, record, stop, word, n, most, scene, best):  # type: ignore[no-untyped-def]
     """Offer all the events' matches among the records of a group, until they come too late for every event."""
     chunk, postings, memory = scene.chunk, scene.postings, scene.memory
     poorest = _poorest(best, memory.few, n)
-    joint = screen(n, stop - record, memory) if best.need[poorest] == -np.inf else -1
+    is_joined = best.need[poorest] == -np.inf and join_filters(n, stop - record, memory)
+    joint = memory.filters[-1] if is_joined else memory.chunk_filter
     while record < stop and not _is_late(best.need[poorest], best.last[poorest], record, postings):
-        if joint >= 0 and best.need[poorest] == -np.inf:  # no record is late
-            record, word = unrefused(record, stop, word, postings.record_head, postings.words, memory.filters[joint])
-            if record == stop:
-                break
+        if len(joint):
+            end = min(np.int64(stop), record + _UNASKED)
+            record, word = unrefused(record, end, word, postings.record_head, postings.words, joint)
+            if record == end:
+                continue
         at = place_of(record, p, q, word, postings)
         if _is_outdone(poorest, at, best, postings) and not _matters(memory.few, n, at, best, postings):
             record, word = record + 1, at.tail
@@ -173,6 +181,8 @@ def _rank_many(lanes, p, q, record, stop, word, n, scene, best):  # type: ignore
             continue
         if outcome == FOUND and has_live_owner(postings.record_owner[record], scene.owners):
             need, last = best.need[poorest], best.last[poorest]
+            needy = load(lanes, memory.levels, level_of(postings.record_bound[record], most))
+            store(load(lanes, memory.scratch.mask, 0) & needy, memory.scratch.mask, 0)
             found = list_members(lanes, memory.scratch.mask, memory.scored)
             _offer(_needy(memory.scored, found, record, postings.record_marks[record], best, postings), at, scene, best)
             if need != best.need[poorest] or last != best.last[poorest]:

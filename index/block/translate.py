@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 import numpy as np
@@ -21,6 +20,7 @@ from index.engine import Parts
 from index.event_block import EventBlock
 from index.kernel import kernel
 from index.lower_bound import lower_bound
+from index.prepared import prepared
 from index.terms import Dictionary, find_key
 from index.value_rows import value_rows
 
@@ -36,21 +36,20 @@ _DERIVED = b"s\0["
 
 
 class Ranked(NamedTuple):
-    """Entries that stand on a ladder, ordered by chunk, ladder and rank.
+    """Entries that stand on a ladder, event by event.
 
     Attributes
     ----------
-    chunk, event, ladder, rank
+    start
+        int64 [events + 1]: where each event's begin.
+    event, ladder, rank
         int32 [ranked entries].
     """
 
-    chunk: Int32s
+    start: Int64s
     event: Int32s
     ladder: Int32s
     rank: Int32s
-
-
-_NONE_RANKED = Ranked(*(np.zeros(0, np.int32) for _ in Ranked._fields))
 
 
 class View(NamedTuple):
@@ -60,7 +59,7 @@ class View(NamedTuple):
     """
 
     marks: Marks
-    ranked: Ranked
+    ranked: Ranked | None
     entries: Entries
     order: Order
 
@@ -71,7 +70,7 @@ class Translator:
     def __init__(self, parts: Parts) -> None:
         self._attributes = Dictionary.of(parts, "attribute")
         self._known_names: dict[str, int] = {}
-        self._terms = Dictionary.of(parts, "term")
+        self._terms = prepared(Dictionary.of(parts, "term").held)
         self._arrays = ladders = group(LadderArrays, parts)
         rows = group(RowArrays, parts)
         exists = rows.exists_attribute
@@ -79,7 +78,6 @@ class Translator:
         numbers, texts, members = (
             len(a) for a in (ladders.number_attribute, ladders.text_attribute, rows.member_attribute)
         )
-        self._has_members = members > 0
         self.ladders = numbers + texts + members
         self._number_ladder = _inverse(ladders.number_attribute, 0, known)
         self._text_ladder = _inverse(ladders.text_attribute, numbers, known)
@@ -102,15 +100,15 @@ class Translator:
         marks = Marks(block.offsets, block.term, term_row, exists_row, *tests)
         standing = Standing(attribute, *self._ranks(block, attribute))
         order = self._arrangement.order(marks, standing, sizes)
-        ranked = self._ranked(block, standing, term_row, order)
+        ranked = self._ranked(marks, standing, order.event) if self.ladders else None
         return View(marks, ranked, self._entries(block, marks, order.event), order)
 
     def _rows_of(self, block: EventBlock) -> tuple[Int32s, Int32s, Int32s]:
         """Return for each of the block's terms its attribute, or -1, and two fields of `Marks`."""
-        attribute, term_row, exists_row = (np.empty(len(block.values), np.int32) for _ in range(3))
-        keys = block.keys
+        keys, n = block.keys, len(block.term_attribute)
+        attribute, term_row, exists_row = np.empty(n, np.int32), np.empty(n, np.int32), np.empty(n, np.int32)
         _find_rows(
-            self._terms.held,
+            self._terms,
             self._exists_row,
             self._ordinals(block),
             block.term_attribute,
@@ -129,8 +127,10 @@ class Translator:
         few = len(block.attributes) <= _FEW_NAMES
         known = self._known_names
         if few:
-            with suppress(KeyError):
-                return np.array([known[name] for name in block.attributes], np.int32)
+            try:
+                return np.fromiter(map(known.__getitem__, block.attributes), np.int32, len(block.attributes))
+            except KeyError:
+                pass
         found = self._find_names(block.names)
         if few:
             if len(known) > _KNOWN_NAMES:
@@ -141,26 +141,17 @@ class Translator:
     def _find_names(self, names: ByteRows) -> Int32s:
         return self._attributes.find(np.zeros(len(names), np.int32), names)
 
-    def _ranked(self, block: EventBlock, standing: Standing, term_row: Int32s, order: Order) -> Ranked:
+    def _ranked(self, marks: Marks, standing: Standing, order: Int64s) -> Ranked:
         """Return what stands on ladders; a value may stand on the one of its kind and on a member ladder."""
-        if not self.ladders:
-            return _NONE_RANKED
-        found = [_standing(block, standing.ladder, standing.rank)]
-        if self._has_members:
-            found.append(_standing(block, self._member_ladder[standing.attribute], term_row))
-        event, ladder, rank = (np.concatenate(column) for column in zip(*found, strict=True))
-        place = np.empty(block.size, np.int32)
-        place[order.event] = np.arange(block.size)
-        event = place[event]
-        chunk = np.repeat(np.arange(len(order.cuts) - 1, dtype=np.int32), np.diff(order.cuts))[event]
-        by_rank = np.argsort((chunk.astype(np.int64) * self.ladders + ladder) << 32 | rank, kind="stable")
-        return Ranked(chunk[by_rank], event[by_rank], ladder[by_rank], rank[by_rank])
+        ranked = Ranked(np.zeros(len(order) + 1, np.int64), *np.empty((3, 2 * len(marks.term)), np.int32))
+        _list_ranked(marks, standing, self._member_ladder, order, ranked)
+        return ranked
 
     def _ranks(self, block: EventBlock, attribute: Int32s) -> tuple[Int32s, Int32s]:
         """Return for each of the block's terms its ladder, or -1, and its rank there."""
         rank = np.zeros(len(attribute), np.int32)
         if not self.ladders:
-            return np.full_like(rank, -1), rank
+            return ~rank, rank
         ladders, keys, numbers = self._arrays, block.keys, block.numbers
         ladder = np.where(np.isnan(numbers.double), -1, self._number_ladder[attribute])
         _rank_numbers(
@@ -194,16 +185,13 @@ class Translator:
         term, weight = np.empty(len(block.term), np.int32), np.empty(len(block.term))
         # only programs, and leaves that may get several weights, look terms up
         sorted_ = self._has_programs or isinstance(block, ExtendedBlock)
-        is_left = np.zeros(block.size, np.bool_)
-        known = _known(marks, order, block.term_attribute, block.weight, sorted_, start, term, weight, is_left)
-        for event in is_left.nonzero()[0].tolist():
-            own = slice(start[event], start[event + 1])
-            ascending = np.argsort(term[own], kind="stable")
-            term[own], weight[own] = term[own][ascending], weight[own][ascending]
-        term, weight, plain = term[:known], weight[:known], block.plain[order]
-        if not plain.all():
-            plain = np.empty(block.size, np.bool_)
-            fill_plain(start, term, weight, self._row_attribute, self._attribute_sums, plain)
+        plain = np.empty(block.size, np.bool_)
+        if _known(marks, order, block.term_attribute, block.weight, sorted_, start, term, weight) > _INSERTED:
+            for event in np.flatnonzero(np.diff(start) > _INSERTED).tolist():
+                own = slice(start[event], start[event + 1])
+                ascending = np.argsort(term[own], kind="stable")
+                term[own], weight[own] = term[own][ascending], weight[own][ascending]
+        fill_plain(start, term, weight, self._row_attribute, self._attribute_sums, plain)
         return Entries(plain, start, term, weight)
 
 
@@ -214,11 +202,19 @@ def _inverse(attributes: Int32s, first: int, size: int) -> Int32s:
     return inverse
 
 
-def _standing(block: EventBlock, ladder: Int32s, rank: Int32s) -> tuple[Int32s, Int32s, Int32s]:
-    """Return event, ladder and rank of the entries whose terms stand on a ladder."""
-    chosen = ladder[block.term] >= 0
-    term = block.term[chosen]
-    return block.entry_event[chosen], ladder[term], rank[term]
+@kernel
+def _list_ranked(marks, standing, member_ladder, order, ranked):  # type: ignore[no-untyped-def]
+    """Write what `_ranked` returns."""
+    n = np.int64(0)
+    for event in range(len(order)):
+        for entry in range(marks.offsets[order[event]], marks.offsets[order[event] + 1]):
+            term = marks.term[entry]
+            ranked.event[n], ranked.ladder[n], ranked.rank[n] = event, standing.ladder[term], standing.rank[term]
+            n += np.int64(standing.ladder[term] >= 0)
+            ladder = member_ladder[standing.attribute[term]] if standing.attribute[term] >= 0 else -1
+            ranked.event[n], ranked.ladder[n], ranked.rank[n] = event, ladder, marks.term_row[term]
+            n += np.int64(ladder >= 0)
+        ranked.start[event + 1] = n
 
 
 @kernel
@@ -233,13 +229,13 @@ def _find_rows(  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _known(marks, order, term_attribute, block_weight, sorted_, start, term, weight, is_left):  # type: ignore[no-untyped-def]
-    """Write what the segment knows of each event's entries; return how many there are.
+def _known(marks, order, term_attribute, block_weight, sorted_, start, term, weight):  # type: ignore[no-untyped-def]
+    """Write what the segment knows of each event's entries; return the most that one had to have sorted.
 
     They ascend, and equal ones stay in their order, in events that have two values of an attribute, or everywhere.
-    Events that have too many to be sorted here are marked in ``is_left``.
+    More than `_INSERTED` are left to the caller.
     """
-    n = 0
+    n, most = 0, 0
     for event in range(len(start) - 1):
         of, last, several = order[event], -1, sorted_
         for entry in range(marks.offsets[of], marks.offsets[of + 1]):
@@ -250,8 +246,8 @@ def _known(marks, order, term_attribute, block_weight, sorted_, start, term, wei
                 term[n], weight[n], last = row - 1, block_weight[entry], attribute
                 n += 1
         start[event + 1] = n
-        is_left[event] = several and n - start[event] > _INSERTED
-        if not several or is_left[event]:
+        most = max(most, n - start[event] if several else 0)
+        if not several or n - start[event] > _INSERTED:
             continue
         for i in range(start[event] + 1, n):
             t, w, j = term[i], weight[i], i
@@ -259,7 +255,7 @@ def _known(marks, order, term_attribute, block_weight, sorted_, start, term, wei
                 term[j], weight[j] = term[j - 1], weight[j - 1]
                 j -= 1
             term[j], weight[j] = t, w
-    return n
+    return most
 
 
 @kernel

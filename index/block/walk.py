@@ -8,15 +8,20 @@ from __future__ import annotations
 
 import numpy as np
 
-from index.block.lanes import count, everywhere, load, some, store
+from index.block.filters import LONG_GROUP, join_filters, unrefused
+from index.block.groups import pick_all
+from index.block.hits import complete, tally
+from index.block.lanes import count, load, store
 from index.block.layout import ALL, INTERVAL, KIND_SHIFT, LINEAR
 from index.block.literal_points import plain_points
 from index.block.masks import derive
 from index.block.members import list_members
 from index.block.owner_lists import has_live_owner
+from index.block.parties import PARTY, WIDE
+from index.block.places import AHEAD, place_of, size_of
 from index.block.prefetching import LINE, prefetch
-from index.block.records import FEW_JOINED, FEW_RANGED, FOUND, LONG_GROUP, many, one, place_of, screen, unrefused
-from index.block.scoring import priority_of
+from index.block.records import FOUND, many, one
+from index.block.sifting import UNDECIDED, note_ranks, note_terms, sift_by_ranks, sift_by_terms, terms_of_party
 from index.kernel import inlined, kernel
 
 FEW = 3
@@ -25,180 +30,177 @@ FEW = 3
 FEW_LINEAR = 1
 """The same for a group of plain conjunctions, which take little longer for all events at once, and for a long one."""
 
-_FAR, _NEAR, _NEXT = 24, 12, 4
-"""So many rows before a row's turn the places of its groups, their second rows and the masks of these are fetched."""
+_WORDS_A_TERM = 8
+"""To note a party's term and zero it again takes what sifting spares of a record whose masks have so many words."""
 
-_SECONDS = 8
-"""Of so many groups; the others' masks are fetched as many groups before their turn."""
+_UNDECIDED_COSTS = 32
+"""A record that is sifted and then tested by masks all the same takes what so many others have spared."""
 
-_FETCHED = 256
-"""So many words of the next group are fetched, and the others as many before their turn."""
-
-
-@kernel
-def pick_tier(lanes, touched, n, visited, tier, alive, marks, masks, epoch, postings, live_group, live_row, end):  # type: ignore[no-untyped-def]
-    """Append what `pick` does, and behind the first tier's groups the shared ones; return the new end."""
-    end = pick(lanes, touched, n, tier, alive, marks, masks, postings, live_group, live_row, np.int64(end))
-    return pick_shared(touched, n, postings, visited, epoch, live_group, live_row, end) if tier == 0 else end
+_GROUPS, _AT, _RECORD, _WORD, _MEMBERS, _CREDIT = range(6)
+"""``memory.cursor``: how many groups are listed; at which, which record and word to go on; where ``parties`` end; how
+many records' gain sifting may still lose in this chunk before it is given up."""
 
 
 @kernel
-def pick(lanes, touched, n, tier, alive, marks, masks, postings, live_group, live_row, end):  # type: ignore[no-untyped-def]
-    """Append the groups of a tier that alive events reach, with the rows they are posted under; return the new end.
+def walk(lanes, scene, touched, is_first, found):  # type: ignore[no-untyped-def]
+    """Write the next hits of a chunk that has touched so many rows.
 
-    ``alive``, uint64 [2, W], has the events that matter to groups with some of ``marks``, then those of them that
-    matter to all groups.
+    ``lanes`` is a tuple of W numbers: its length is part of its type, so each W has its own unrolled code.
+
+    Returns
+    -------
+    is_done, tally
+        Whether these are the last, and the fields of `index.block.hits.Tally`.
     """
-    first = tier * (len(postings.shared_start) - 1)
-    group_start, group_second, group_marks = postings.group_start, postings.group_second, postings.group_marks
-    for i in range(-1, n):
-        row = np.int64(ALL) if i < 0 else np.int64(touched[i])
-        _fetch_rows(i, n, first, touched, marks, masks, postings)
-        low, high = group_start[first + row], group_start[first + row + 1]
-        if low == high:
-            continue
-        reaching = load(lanes, masks, row) & load(lanes, alive, 0)
-        unmarked = reaching & load(lanes, alive, 1)
-        if not some(reaching):
-            continue
-        for group in range(low, high):
-            second = group_second[group]
-            prefetch(masks, group_second[min(group + _SECONDS, high - 1)])  # type: ignore[no-untyped-call]
-            # without a guess: about as many groups are reached as not
-            live_group[end], live_row[end] = group, row
-            here = unmarked if marks != 0 and group_marks[group] & marks == 0 else reaching
-            end += np.int64(some(here & load(lanes, masks, second)))
-    return end
+    cursor = scene.memory.cursor
+    if is_first:
+        cursor[_GROUPS], cursor[_AT], cursor[_RECORD] = pick_all(lanes, scene, touched), 0, -1
+        cursor[_MEMBERS], cursor[_CREDIT] = 64 * len(lanes), 64 * _UNDECIDED_COSTS
+    n = _walk_groups(lanes, scene, found)
+    complete(n, scene, found)
+    return cursor[_AT] == cursor[_GROUPS], tally(lanes, n, scene, found)
 
 
 @inlined
-def _later(i, n, touched):  # type: ignore[no-untyped-def]
-    """Return the ``i``-th touched row, or the last one."""
-    return np.int64(touched[min(i, n - 1)]) if n else np.int64(ALL)
-
-
-@inlined
-def _fetch_rows(i, n, first, touched, marks, masks, postings):  # type: ignore[no-untyped-def]
-    """Begin to fetch what rows behind the ``i``-th touched one lead to, the nearest ones' last of all."""
-    far, near, next_ = _later(i + _FAR, n, touched), _later(i + _NEAR, n, touched), _later(i + _NEXT, n, touched)
-    prefetch(postings.group_start, first + far)  # type: ignore[no-untyped-call]
-    prefetch(masks, far)  # type: ignore[no-untyped-call]
-    prefetch(postings.group_second, postings.group_start[first + near])  # type: ignore[no-untyped-call]
-    if marks != 0:
-        prefetch(postings.group_marks, postings.group_start[first + near])  # type: ignore[no-untyped-call]
-    begin, stop = postings.group_start[first + next_], postings.group_start[first + next_ + 1]
-    for group in range(begin, min(stop, begin + _SECONDS)):
-        prefetch(masks, postings.group_second[group])  # type: ignore[no-untyped-call]
-
-
-@kernel
-def pick_shared(touched, n, postings, visited, epoch, live_group, live_row, end):  # type: ignore[no-untyped-def]
-    """Append the shared groups that row 0 or touched rows wake, each once."""
-    first = postings.group_start[-1]
-    for i in range(-1, n):
-        row = np.int64(ALL) if i < 0 else np.int64(touched[i])
-        for j in range(postings.shared_start[row], postings.shared_start[row + 1]):
-            group = postings.shared_group[j]
-            if visited[group - first] != epoch:
-                visited[group - first] = epoch
-                live_group[end], live_row[end] = group, ALL
-                end += 1
-    return end
-
-
-@kernel
-def walk(lanes, scene, groups, cursor, found):  # type: ignore[no-untyped-def]
-    """Write the hits of the listed groups from ``cursor`` on; return how many there are.
-
-    ``lanes`` is a tuple of W numbers: its length is part of its type, so each W has its own unrolled code. ``cursor``
-    holds the group, the record and the word to go on at.
-    """
-    n = _walk_groups(lanes, scene, groups, cursor, found)
-    _look_up_points(n, scene, found)
-    return n
-
-
-@inlined
-def _walk_groups(lanes, scene, groups, cursor, found):  # type: ignore[no-untyped-def]
-    """Test records until the groups end or the buffer is full."""
-    chunk, postings, memory = scene.chunk, scene.postings, scene.memory
-    n = 0
-    at, record, word = cursor[0], cursor[1], cursor[2]
+def _walk_groups(lanes, scene, found):  # type: ignore[no-untyped-def]
+    """Test records until the groups end, or one does not fit into a buffer that is more than half full."""
+    postings, memory, cursor = scene.postings, scene.memory, scene.memory.cursor
+    n, groups, at, record, word = np.int64(0), cursor[_GROUPS], cursor[_AT], cursor[_RECORD], cursor[_WORD]
     while at < groups:
         group = memory.live_group[at]
-        stop = postings.group_record[group + 1]
-        ranged = _is_ranged(postings.group_word[group], postings.words)
-        p, q, most = memory.live_row[at], postings.group_second[group], FEW_RANGED if ranged else FEW_JOINED
-        _fetch_ahead(at, groups, chunk.masks, postings, memory)
-        reached = _reach(lanes, chunk.masks, p, q, most, memory.start, memory.few)
-        memory.near.group[0] += 1
         if record < 0:
             record, word = np.int64(postings.group_record[group]), np.int64(postings.group_word[group])
-            linear = np.int64(postings.record_head[record]) >> KIND_SHIFT <= LINEAR
-            few = FEW_LINEAR if linear or stop - record >= LONG_GROUP else FEW
-            if reached <= few and n + reached * (stop - record) <= len(found.owner):
-                for i in range(reached):
-                    n = _walk_one(lanes, memory.few[i], at, record, stop, word, scene, found, n)
-                record = np.int64(stop)
-        listed = reached if ranged else FEW_RANGED + 1
-        joint = np.int64(-1) if ranged else screen(reached, stop - record, memory)
-        while record < stop:
-            if n == len(found.owner):
-                cursor[0], cursor[1], cursor[2] = at, record, word
-                return n
-            if joint >= 0:
-                record, word = unrefused(
-                    record, stop, word, postings.record_head, postings.words, memory.filters[joint]
-                )
-                if record == stop:
-                    break
-            there = place_of(record, p, q, word, postings)
-            prefetch(postings.words, min(word + _FETCHED, len(postings.words)))  # type: ignore[no-untyped-call]
-            outcome = many(lanes, postings.words, there.k, there.end, listed, chunk, memory)
-            if outcome >= 0:
-                derive(outcome, chunk, scene.rows)
-                continue
-            if outcome == FOUND and has_live_owner(postings.record_owner[record], scene.owners):
-                store(load(lanes, memory.scratch.mask, 0), found.mask, n)
-                _write(at, there, word, scene, found, n)
-                n += 1
-            record, word = record + 1, there.tail
-        at, record = at + 1, np.int64(-1)
-    cursor[0], cursor[1] = at, -1
+        last, room = np.int64(postings.group_record[group + 1]), len(found.owner) - n
+        if last - record > room and n > room:
+            break
+        _fetch_ahead(at, groups, scene.chunk.masks, postings, memory)
+        stop = min(last, record + room)
+        n, word = _walk_records(lanes, at, record, stop, word, scene, found, n)
+        at, record = (at + 1, np.int64(-1)) if stop == last else (at, stop)
+    cursor[_AT], cursor[_RECORD], cursor[_WORD] = at, record, word
     return n
 
 
 @inlined
-def _walk_one(lanes, event, at, record, stop, word, scene, found, n):  # type: ignore[no-untyped-def]
-    """Write one event's hits among the records of a group, each alone; the buffer has room for all of them."""
+def _walk_records(lanes, at, record, stop, word, scene, found, n):  # type: ignore[no-untyped-def]
+    """Test records of a listed group in the way that suits how many events reach it; there is room for a hit each.
+
+    Returns
+    -------
+    n, word
+        How many hits there are then, and the first word of record ``stop``. So do the three ways.
+    """
+    postings, memory, records = scene.postings, scene.memory, stop - record
+    is_ranged, is_long = _is_ranged(word, postings.words), records >= LONG_GROUP
+    p, q = memory.live_row[at], postings.group_second[memory.live_group[at]]
+    reached = _reach(lanes, scene.chunk.masks, p, q, PARTY if is_ranged or is_long else FEW, memory.start, memory.few)
+    memory.near.group[0] += 1
+    few = FEW_LINEAR if is_long or np.int64(postings.record_head[record]) >> KIND_SHIFT <= LINEAR else FEW
+    if reached <= few and n + reached * records <= len(found.owner):
+        behind = word
+        for i in range(reached):
+            n, behind = _walk_one(memory.few[i], at, record, stop, word, scene, found, n)
+        return n, behind
+    if (is_ranged or is_long) and _is_worth_sifting(lanes, reached, is_ranged, records, scene):
+        return _walk_party(lanes, reached, is_ranged, at, record, stop, word, scene, found, n)
+    joint = memory.filters[-1] if not is_ranged and join_filters(reached, records, memory) else memory.chunk_filter
+    listed = reached if is_ranged else np.int64(PARTY + 1)
+    return _walk_many(lanes, listed, joint, at, record, stop, word, scene, found, n)
+
+
+@inlined
+def _is_worth_sifting(lanes, reached, is_ranged, records, scene):  # type: ignore[no-untyped-def]
+    """Return whether so many events make a party, for which so many records are sooner sifted than tested by masks."""
+    cursor = scene.memory.cursor
+    if reached > PARTY or cursor[_CREDIT] < 0 or cursor[_MEMBERS] + reached > len(scene.memory.parties):
+        return False
+    # a mask of one word is as soon read as a party's bits
+    return is_ranged or (len(lanes) > 1 and _WORDS_A_TERM * terms_of_party(reached, scene) <= len(lanes) * records)
+
+
+@inlined
+def _walk_one(event, at, record, stop, word, scene, found, n):  # type: ignore[no-untyped-def]
+    """Write one event's hits, by its filter."""
     postings, memory = scene.postings, scene.memory
     while True:
         record, word = unrefused(record, stop, word, postings.record_head, postings.words, memory.filters[event])
         if record == stop:
-            return n
-        there = place_of(record, ALL, ALL, word, postings)
-        outcome = one(event, postings.words, there.k, there.end, scene.chunk, memory)
+            return n, word
+        _, k, end, behind = size_of(np.int64(postings.record_head[record]), postings.words, word)
+        outcome = one(event, postings.words, k, end, scene.chunk, memory)
         if outcome >= 0:
             derive(outcome, scene.chunk, scene.rows)
             continue
-        if outcome == FOUND and has_live_owner(postings.record_owner[record], scene.owners):
-            store(everywhere(lanes, 0), found.mask, n)
-            found.mask[n, event >> 6] = np.uint64(1) << np.uint64(event & 63)
-            _write(at, there, word, scene, found, n)
-            n += 1
-        record, word = record + 1, there.tail
+        if outcome == FOUND:
+            n = _write(at, record, word, event << PARTY | 1, scene, found, n)
+        record, word = record + 1, behind
+
+
+@inlined
+def _walk_party(lanes, size, is_ranged, at, record, stop, word, scene, found, n):  # type: ignore[no-untyped-def]
+    """Write the hits of the ``size`` listed events: thin ones, but for records that sifting cannot decide."""
+    memory, party = scene.memory, scene.memory.cursor[_MEMBERS]
+    if is_ranged:
+        note_ranks(size, scene)
+        sifted, behind = sift_by_ranks(size, record, stop, word, scene, found, n)
+    else:
+        note_terms(size, np.bool_(True), scene)
+        sifted, behind = sift_by_terms(size, record, stop, word, scene, found, n)
+        note_terms(size, np.bool_(False), scene)
+    for i in range(size):
+        memory.parties[party + i] = memory.few[i]
+    memory.cursor[_MEMBERS] += size if sifted > n else 0
+    memory.cursor[_CREDIT] += stop - record
+    for i in range(n, sifted):  # n never passes i, so nothing is overwritten before it is read
+        record, word = np.int64(found.record[i]), np.int64(found.word[i])
+        if found.thin[i] == UNDECIDED:
+            memory.cursor[_CREDIT] -= _UNDECIDED_COSTS
+            n, _ = _walk_many(lanes, size, memory.chunk_filter, at, record, record + 1, word, scene, found, n)
+        else:
+            n = _write(at, record, word, party << PARTY | found.thin[i], scene, found, n)
+    return n, behind
+
+
+@kernel
+def _walk_many(lanes, listed, joint, at, record, stop, word, scene, found, n):  # type: ignore[no-untyped-def]
+    """Write the hits of the events of ``memory.start``, by masks.
+
+    See `many` for ``listed``; ``joint`` is a filter that holds what any of the events has, or has no words.
+    """
+    heads, words, memory = scene.postings.record_head, scene.postings.words, scene.memory
+    while record < stop:
+        if len(joint):
+            record, word = unrefused(record, stop, word, heads, words, joint)
+            if record == stop:
+                break
+        _, k, end, behind = size_of(np.int64(heads[record]), words, word)
+        prefetch(words, word + AHEAD)  # type: ignore[no-untyped-call]
+        outcome = many(lanes, words, k, end, listed, scene.chunk, memory)
+        if outcome >= 0:
+            derive(outcome, scene.chunk, scene.rows)
+            continue
+        if outcome == FOUND:
+            store(load(lanes, memory.scratch.mask, 0), found.mask, n)
+            n = _write(at, record, word, np.int64(WIDE), scene, found, n)
+        record, word = record + 1, behind
+    return n, word
 
 
 @inlined
 def _fetch_ahead(at, groups, masks, postings, memory):  # type: ignore[no-untyped-def]
-    """Begin to fetch what the next group begins with, and the masks of the one behind it."""
+    """Begin to fetch what the next group begins with, the masks of the one behind it, and where later ones lie."""
     last = groups - 1
-    group, later = memory.live_group[min(at + 1, last)], min(at + 2, last)
+    group, later, far = memory.live_group[min(at + 1, last)], min(at + 2, last), memory.live_group[min(at + 4, last)]
+    prefetch(postings.group_record, far)  # type: ignore[no-untyped-call]
+    prefetch(postings.group_word, far)  # type: ignore[no-untyped-call]
+    prefetch(postings.group_second, far)  # type: ignore[no-untyped-call]
     prefetch(masks, memory.live_row[later])  # type: ignore[no-untyped-call]
     prefetch(masks, postings.group_second[memory.live_group[later]])  # type: ignore[no-untyped-call]
-    prefetch(postings.record_head, postings.group_record[group])  # type: ignore[no-untyped-call]
+    record, stop = postings.group_record[group], postings.group_record[group + 1]
+    for place in range(record, min(stop, record + AHEAD), 2 * LINE):
+        prefetch(postings.record_head, place)  # type: ignore[no-untyped-call]
     word, stop = postings.group_word[group], postings.group_word[group + 1]
-    for place in range(word, min(stop, word + _FETCHED), LINE):
+    for place in range(word, min(stop, word + AHEAD), LINE):
         prefetch(postings.words, place)  # type: ignore[no-untyped-call]
 
 
@@ -218,25 +220,10 @@ def _reach(lanes, masks, p, q, most, start, few):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _write(at, there, word, scene, found, n):  # type: ignore[no-untyped-def]
-    """Write hit ``n``, as far as its record says; not its mask."""
-    postings = scene.postings
-    found.owner[n], found.record[n] = postings.record_owner[there.record], there.record
-    found.word[n], found.group[n] = word, at
-    clause = np.int64(postings.words[there.end]) if there.kind > LINEAR else np.int64(-1)
-    found.clause[n] = clause
-    found.points[n] = plain_points(there, postings, scene.memory) if clause < 0 else 0
-
-
-@inlined
-def _look_up_points(n, scene, found):  # type: ignore[no-untyped-def]
-    """Complete the first ``n`` hits by what their clauses and owners say of plain events' scores.
-
-    That lies anywhere in memory. Amid the walk each read was waited for; here many are under way at once.
-    """
-    for i in range(n):
-        clause = found.clause[i]
-        if clause >= 0:
-            found.known[i], found.points[i] = scene.scores.score_plain[clause] == 0, scene.scores.clause_points[clause]
-        else:
-            found.known[i], found.points[i] = True, found.points[i] + priority_of(found.owner[i], scene)
+def _write(at, record, word, thin, scene, found, n):  # type: ignore[no-untyped-def]
+    """Write hit ``n`` as far as its words say; return how many there are then, no more if its owner is dead."""
+    there = place_of(record, ALL, ALL, word, scene.postings)
+    found.clause[n] = scene.postings.words[there.end] if there.kind > LINEAR else -1
+    found.points[n] = 0 if there.kind > LINEAR else plain_points(there, scene.postings, scene.memory)
+    found.record[n], found.word[n], found.group[n], found.thin[n] = record, word, at, thin
+    return n + np.int64(has_live_owner(scene.postings.record_owner[record], scene.owners))

@@ -7,6 +7,8 @@ from typing import NamedTuple
 import numpy as np
 
 from index.block import pages
+from index.block.digits import DIGITS
+from index.block.filters import CHUNK_BITS_A_WORD, FAR_MASKS, FILTER_BITS, FILTER_GAP
 from index.block.hits import Found
 from index.block.layout import (
     Float32s,
@@ -17,14 +19,20 @@ from index.block.layout import (
     RowArrays,
     RowKinds,
     Sizes,
+    UInt16s,
+    UInt32s,
     UInt64s,
 )
 from index.block.masks import Chunk, clear
+from index.block.needs import LEVELS
+from index.block.parties import room_for_parties
 from index.block.rank_tables import RankTables
-from index.block.records import FILTER_BITS, FILTER_GAP, Near, Scratch
+from index.block.records import Near, Scratch
 from index.block.score_classes import Classes
 from index.block.spans import Span
 from index.block.translate import Ranked
+from index.kernel import bundle
+from index.prepared import prepared
 from index.score_frames import Frames
 
 HITS = 1 << 17
@@ -33,13 +41,28 @@ HITS = 1 << 17
 _LAST_EPOCH = np.iinfo(np.int32).max
 
 
+@bundle
 class Memory(NamedTuple):
     """What the kernels that test records write to, for one W.
 
     Attributes
     ----------
+    touched, spare
+        int32 [rows]: the rows that the chunk has set, ascending; memory to sort them.
+    visited
+        int32 [shared groups]: the epoch in which each was last listed.
     live_group, live_row
         int32 [groups]: the groups to be tested, and the row that each is posted under.
+    cursor
+        int64 [6]: where a walk goes on, see `index.block.walk`.
+    alive
+        uint64 [2, W]: the events for which groups are picked, see `index.block.groups.pick_tier`.
+    levels
+        uint64 [levels, W]: the events by what they need, see `index.block.needs`.
+    plain
+        uint64 [W]: the plain events.
+    parties, term_bits
+        uint16, see `index.block.parties`; uint32 [terms], who of a party has each term, zero between groups.
     start
         uint64 [W]: the events that reach a group.
     few
@@ -51,10 +74,10 @@ class Memory(NamedTuple):
     range
         uint64 [1, W]: the mask of an interval.
     filters
-        uint64 [64 W + 1, bits / 64 + a gap]: the rows that each event satisfies, see `index.block.records`; the last
+        uint64 [64 W + 1, bits / 64 + a gap]: the rows that each event satisfies, see `index.block.filters`; the last
         filter is that of several.
-    exact
-        Whether each row has a bit of its own.
+    chunk_filter
+        uint64: that of all the events; without words where masks are soon read.
     scratch, frames, classes
         See their types, as for ``near``.
     codes
@@ -63,8 +86,17 @@ class Memory(NamedTuple):
         float64 [attributes, 64 W]: see `index.block.entries.weigh`.
     """
 
+    touched: Int32s
+    spare: Int32s
+    visited: Int32s
     live_group: Int32s
     live_row: Int32s
+    cursor: Int64s
+    alive: UInt64s
+    levels: UInt64s
+    plain: UInt64s
+    parties: UInt16s
+    term_bits: UInt32s
     start: UInt64s
     few: Int64s
     scored: Int64s
@@ -72,7 +104,7 @@ class Memory(NamedTuple):
     near: Near
     range: UInt64s
     filters: UInt64s
-    exact: bool
+    chunk_filter: UInt64s
     scratch: Scratch
     frames: Frames
     classes: Classes
@@ -81,19 +113,12 @@ class Memory(NamedTuple):
 
 
 class Workspace:
-    """What kernels write to.
-
-    Attributes
-    ----------
-    touched
-        int32 [rows], rows set by a chunk.
-    visited
-        int32 [shared groups], the epoch in which each was last listed.
-    """
+    """What kernels write to."""
 
     def __init__(self, sizes: Sizes, rows: RowArrays, postings: PostingArrays, attributes: int, ladders: int) -> None:
         self._kinds = RowKinds.of(rows, postings)
         self._sizes = sizes
+        self._terms = len(rows.term_in_start) - 1
         self._attributes = attributes
         self._ladders = ladders
         self._codes = postings.words.view(np.float32)
@@ -106,8 +131,8 @@ class Workspace:
         self._busy = False
         groups = len(postings.group_second)
         self._live = np.empty(groups, np.int32), np.empty(groups, np.int32)
-        self.touched = np.empty(self._kinds.rows, np.int32)
-        self.visited = np.zeros(groups - int(postings.group_start[-1]), np.int32)
+        self._touched = np.empty(self._kinds.rows, np.int32)
+        self._visited = np.zeros(groups - int(postings.group_start[-1]), np.int32)
 
     def mask_bytes(self, words: int) -> int:
         """Return how many bytes the masks of all rows have."""
@@ -116,46 +141,58 @@ class Workspace:
     def memory(self, words: int) -> Memory:
         """Return the memory for masks of so many words."""
         if words not in self._memory:
-            depth = self._sizes.match_depth
-            bits = 8 * pages.LINE_BYTES
-            while bits < min(self._kinds.rows, FILTER_BITS):
-                bits *= 2
-            self._memory[words] = Memory(
-                *self._live,
-                pages.zeros(words, np.uint64),
-                np.zeros(64 * words, np.int64),
-                np.zeros(64 * words, np.int64),
-                np.zeros(64 * words, np.int64),
-                Near.of_ladders(self._ladders),
-                pages.zeros((1, words), np.uint64),
-                pages.zeros((64 * words + 1, bits // 64 + FILTER_GAP), np.uint64),
-                bits >= self._kinds.rows,
-                Scratch(
-                    pages.empty(words, np.uint64),
-                    pages.empty((depth, 2, words), np.uint64),
-                    np.empty((depth, 2), np.uint8),
-                    np.empty(depth, np.int64),
-                ),
-                Frames.of(self._sizes.score_depth),
-                Classes.of(self._sizes.score_depth + 1, words),
-                self._codes,
-                np.empty((self._attributes, 64 * words)),
-            )
+            self._memory[words] = prepared(self._new_memory(words))
         return self._memory[words]
+
+    def _new_memory(self, words: int) -> Memory:
+        depth, bits = self._sizes.match_depth, 8 * pages.LINE_BYTES
+        while bits < min(self._kinds.rows, FILTER_BITS):
+            bits *= 2
+        are_far = 8 * words * self._terms >= FAR_MASKS
+        return Memory(
+            self._touched,
+            np.empty(self._kinds.rows + DIGITS, np.int32),
+            self._visited,
+            *self._live,
+            cursor=np.zeros(6, np.int64),
+            alive=pages.zeros((2, words), np.uint64),
+            levels=pages.zeros((LEVELS, words), np.uint64),
+            plain=pages.zeros(words, np.uint64),
+            parties=room_for_parties(len(self._live[0]), words),
+            term_bits=np.zeros(self._terms, np.uint32),
+            start=pages.zeros(words, np.uint64),
+            few=np.zeros(64 * words, np.int64),
+            scored=np.zeros(64 * words, np.int64),
+            points=np.zeros(64 * words, np.int64),
+            near=Near.of_ladders(self._ladders),
+            range=pages.zeros((1, words), np.uint64),
+            filters=pages.zeros((64 * words + 1, bits // 64 + FILTER_GAP), np.uint64),
+            chunk_filter=np.zeros(CHUNK_BITS_A_WORD * words // 64 + FILTER_GAP if are_far else 0, np.uint64),
+            scratch=Scratch(
+                pages.empty(words, np.uint64),
+                pages.empty((depth, 2, words), np.uint64),
+                np.empty((depth, 2), np.uint8),
+                np.empty(depth, np.int64),
+            ),
+            frames=Frames.of(self._sizes.score_depth),
+            classes=Classes.of(self._sizes.score_depth + 1, words),
+            codes=self._codes,
+            weight=np.empty((self._attributes, 64 * words)),
+        )
 
     def found(self, words: int) -> Found:
         """Return the buffer of hits for masks of so many words."""
         if words not in self._found:
-            self._found[words] = Found.of(HITS // words, words)
+            self._found[words] = prepared(Found.of(HITS // words, words))
         return self._found[words]
 
-    def begin(self, ranked: Ranked, span: Span) -> Chunk:
+    def begin(self, ranked: Ranked | None, span: Span, filtered: bool) -> Chunk:
         """Begin a chunk: masks that are zero, a new epoch, and the sparse tables of the values on ladders."""
         if self._busy:  # an exception kept the last chunk from its end, so nobody knows which masks are zero
             self._masks.clear()
         self._busy = True
         if self._epoch == _LAST_EPOCH:
-            self._stamp[:] = self.visited[:] = 0
+            self._stamp[:] = self._visited[:] = 0
             self._epoch = 0
         self._epoch += 1
         if span.words not in self._masks:
@@ -167,19 +204,21 @@ class Workspace:
             self._kinds.first_in,
             self._kinds.first_range,
             self._kinds.first_outside,
+            filtered and self._kinds.rows <= FILTER_BITS,
             _rank_tables(ranked, span, self._ladders),
         )
 
     def end(self, chunk: Chunk, touched: int) -> None:
         """End a chunk: zero the first ``touched`` rows that it has touched."""
-        clear(chunk.masks, self.touched, touched)
+        clear(chunk.masks, self._touched, touched)
         self._busy = False
 
 
-def _rank_tables(ranked: Ranked, span: Span, ladders: int) -> RankTables:
+def _rank_tables(ranked: Ranked | None, span: Span, ladders: int) -> RankTables:
     """Return the tables of the span's entries."""
-    if not ladders:
+    if ranked is None:
         return RankTables.none(span.words)
-    low, high = np.searchsorted(ranked.chunk, (span.chunk, span.chunk + 1))
-    event = ranked.event[low:high] - np.int32(span.first)
-    return RankTables.of(ranked.ladder[low:high], ranked.rank[low:high], event, ladders, span.words)
+    own = slice(ranked.start[span.first], ranked.start[span.stop])
+    ladder, rank, event = ranked.ladder[own], ranked.rank[own], ranked.event[own] - np.int32(span.first)
+    order = (ladder.astype(np.int64) << 32 | rank).argsort()
+    return RankTables.of(ladder[order], rank[order], event[order], ladders, span.words)

@@ -177,9 +177,9 @@ def test_what_is_expected_of_rows_is_what_a_block_sets() -> None:
     standing = Standing(attribute, *translator._ranks(block, attribute))
     found = dict(zip(arrangement._sample.row.tolist(), arrangement._times_set(times, marks, standing), strict=True))
     assert len(found) > 40
-    _, marked, _ = next(iter(matcher.listings(block)))
+    _, scene, _ = next(iter(matcher.listings(block)))
     for row, count in found.items():
-        bits = np.bitwise_count(marked.chunk.masks[row]).sum() if marked.chunk.stamp[row] == marked.chunk.epoch else 0
+        bits = np.bitwise_count(scene.chunk.masks[row]).sum() if scene.chunk.stamp[row] == scene.chunk.epoch else 0
         assert count == (np.inf if row == ALL else bits), row
     assert not arrangement._set.any()
 
@@ -214,9 +214,9 @@ def test_chunks_are_long_where_that_spares_reads_and_sorting_does_not() -> None:
 
 def test_chunks_are_not_long_where_the_masks_of_all_rows_would_fill_the_cache() -> None:
     rng = random.Random(4)
-    _, matcher = _opened([_wide(rng) for _ in range(3000)])
+    parts = BlockEngine().build([Subscription(f"{i:04d}", _wide(rng)) for i in range(3000)])
     events = [Event({f"a{name}": (rng.randrange(30),) for name in range(8)}) for _ in range(EVENTS)]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(matching, "_LONG_MASKS", 1 << 10)
-        assert not _long_chunks(matcher, events)
-    assert _long_chunks(matcher, events)
+        assert not _long_chunks(BlockEngine().open(parts), events)
+    assert _long_chunks(BlockEngine().open(parts), events)

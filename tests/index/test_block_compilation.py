@@ -8,7 +8,11 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-CONTRACT = ("tests/contract/test_engine_contract.py", "tests/contract/test_every_leaf.py")
+CONTRACT = (
+    "tests/contract/test_engine_contract.py",
+    "tests/contract/test_every_leaf.py",
+    "tests/contract/test_long_groups.py",
+)
 
 
 def contract_run(environment: dict[str, str], chosen: str, examples: int) -> None:

@@ -94,7 +94,6 @@ def test_few_events_hits_are_written_where_they_stay_or_copied(
     engine, block = BlockEngine(), EventBlock.from_events(few * 20)
     wanted = engine.open(engine.build(population)).match(block)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(collected, "_DIRECT", 0)
         patch.setattr(workspace, "HITS", 3)
         found = engine.open(engine.build(population)).match(block)
     assert [column.tolist() for column in found.rows()] == [column.tolist() for column in wanted.rows()]
@@ -181,7 +180,7 @@ def test_an_event_holds_its_best_distinct_matches_and_needs_what_the_worst_of_th
 def test_an_interrupted_match_leaves_no_trace() -> None:
     matcher = opened(And((A, NotIn("b", (2,)))), C)
     block = EventBlock.from_events([Event({"a": (1,), "c": (1,)})] * 70)
-    matcher._mark(matcher._translator.view(block, [128]), Span(0, 0, 70, 2))
+    matcher._mark(matcher._translator.view(block, [128]), Span(0, 70, 2))
     other = EventBlock.from_events([Event({"a": (1,)}), *[Event({"b": (1,)})] * 69])
     assert matcher.match(other).event.tolist() == [0]
     assert len(matcher.match(block)) == 140
@@ -214,7 +213,7 @@ def test_spans_cover_the_block_with_masks_as_narrow_as_may_be(
     engine = BlockEngine(words)
     matcher = engine.open(engine.build([Subscription("a", A)]))
     _, cut = matcher._view(EventBlock.from_events([Event({"a": (1,)})] * events))
-    assert cut == [Span(i, *span) for i, span in enumerate(expected)]
+    assert cut == [Span(*span) for span in expected]
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from index.block.answers import Part, Rows, written
 from index.block.arrangement import Order
 from index.block.dealing import Dealt, dealt
 from index.block.hits import Hits
-from index.block.owner_lists import Owners, count_owners
+from index.block.owner_lists import Owners
 from index.matches import Matches, MatchRows
 
 OWNERS = 40
@@ -22,8 +22,8 @@ ORDER = Order(np.arange(FIRST + 2048), np.zeros(0, np.int64), False)
 
 def _hits(rows: list[tuple[int, int, list[int]]], words: int) -> Hits:
     """Return hits of owner word, points and events; the arrays are longer than that, as growing ones are."""
-    hits = Hits.of(words).with_room(0, len(rows) + 3)
-    hits.mask[:] = 0
+    n = len(rows) + 3
+    hits = Hits(np.zeros(n, np.int32), np.zeros(n, np.int64), np.zeros(n, np.int64), np.zeros((n, words), np.uint64))
     for i, (owner, points, events) in enumerate(rows):
         hits.owner[i], hits.points[i] = owner, points
         for event in events:
@@ -50,7 +50,9 @@ def _dealt(rows: list[tuple[int, int, list[int]]], words: int, events: int) -> l
 def _part(hits: Hits, size: int, first: int, events: int, owners: Owners | None = None) -> Part:
     """Deal hits; if nothing is said of owners, each has one, who is alive."""
     owners = owners or Owners(np.zeros(1, np.int64), np.zeros(0, np.int32), 3000)
-    return dealt(hits, size, int(count_owners(hits.owner, size, owners.start)), owners, first, events)
+    lengths = np.diff(owners.start).tolist()
+    owned = sum(1 if word >= 0 else lengths[-1 - word] for word in hits.owner[:size].tolist())
+    return dealt(hits, size, owned, owners, first, events)
 
 
 def _listed(out: Matches) -> list[tuple[int, int, int]]:
@@ -166,7 +168,7 @@ def test_hits_are_written_piece_by_piece(
 
 
 @pytest.mark.parametrize("tile", [100, 1 << 16])
-@pytest.mark.parametrize("density", [0.002, 0.02, 0.5, 0.97])
+@pytest.mark.parametrize("density", [0.002, 0.02, 0.5, 0.97, 0.999])
 @pytest.mark.parametrize("apart", [1, 900, 1030, 5000])
 @pytest.mark.parametrize("short", [False, True])
 def test_ordinals_near_and_far_are_dealt(

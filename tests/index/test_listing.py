@@ -8,41 +8,51 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from benchmarks.workloads.registry import workload
-from index.block import collected, listing
+from index.block import collected
 from index.block.answers import written
 from index.block.arrangement import Order
+from index.block.bits import packed
 from index.block.engine import BlockEngine
 from index.block.hits import Hits
-from index.block.listing import Listed, is_less, listed
+from index.block.listing import Listed, listed
 from index.block.owner_lists import Owners
+from index.block.parties import PARTY
+from index.block.surveying import least_listed
 from index.event_block import EventBlock
 from schemas.expression import In
 from schemas.records import Event, Subscription
+from schemas.values import SCORE_SCALE
 
 FIRST = 7
 EVENTS = 100
+PARTIES = np.concatenate([np.arange(128), np.arange(EVENTS)[::-3][:PARTY]]).astype(np.uint16)
+"""One party besides the events themselves."""
+
+Said = list[tuple[list[int], int, list[int]]]
+"""Hits, each of some owners, a score and events."""
 
 
-def _list(hits: list[tuple[list[int], int, list[int]]], dead: set[int], several: bool = False) -> Listed | None:
-    """List the hits, each of some owners, a score and events; one owner is a word, more are a list."""
-    found, lists = Hits.of(2).with_room(0, len(hits) + 3), [[0]]
-    found.mask[:] = 0
+def _hits(hits: Said, several: bool = False) -> tuple[Hits, Owners]:
+    """Return hits, thin where the party has their events; one owner is a word, more are a list."""
+    n, lists, party = len(hits), [[0]], PARTIES[128:].tolist()
+    found = Hits(np.zeros(n, np.int32), np.zeros(n, np.int64), np.zeros(n, np.int64), np.ones((n, 2), np.uint64))
     for i, (owners, points, events) in enumerate(hits):
         words = [owner << 1 | several for owner in sorted(owners)]
         found.owner[i], found.points[i] = words[0], points
         if len(words) > 1:
             found.owner[i] = -1 - len(lists)
             lists.append(words)
-        for event in events:
-            found.mask[i, event >> 6] |= np.uint64(1) << np.uint64(event & 63)
+        if events and set(events) <= set(party):
+            found.thin[i] = 128 << PARTY | sum(1 << party.index(event) for event in events)
+        else:
+            found.mask[i] = packed(np.isin(np.arange(EVENTS), events), 2)
     start = np.cumsum([0, *map(len, lists)]).astype(np.int64)
-    dealt = Owners(start, np.array([word for words in lists for word in words], np.int32), 1000)
-    return listed(found, len(hits), 0, 0, dealt.without(np.array(sorted(dead), np.uint32)), FIRST, EVENTS)
+    return found, Owners(start, np.array([word for words in lists for word in words], np.int32), 1000)
 
 
-@pytest.fixture
-def always(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(listing, "is_less", lambda *_: True)
+def _list(hits: Said, dead: set[int], several: bool = False, least: int = 0) -> Listed | None:
+    found, owners = _hits(hits, several)
+    return listed(found, len(hits), least, owners.without(np.array(sorted(dead), np.uint32)), PARTIES, FIRST, EVENTS)
 
 
 @given(data=st.data())
@@ -55,7 +65,7 @@ def test_events_have_their_matches_in_order(data: st.DataObject) -> None:
         own, ids = ids[:taken], ids[taken:]
         if taken == 1 and own[0] in dead:  # the walk keeps those away
             continue
-        left = set(data.draw(st.sets(st.integers(0, EVENTS - 1), max_size=EVENTS)))
+        left = data.draw(st.sets(st.integers(0, EVENTS - 1)) | st.sets(st.sampled_from(PARTIES[128:].tolist())))
         for points in data.draw(st.lists(st.integers(-2, 2), max_size=3)):
             events = data.draw(st.sets(st.sampled_from(sorted(left)))) if left else set()
             left -= events
@@ -63,18 +73,16 @@ def test_events_have_their_matches_in_order(data: st.DataObject) -> None:
             expected += [(FIRST + e, -(points << 20), o) for e in events for o in own if o not in dead]
     if not hits:
         return
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(listing, "is_less", lambda *_: True)
-        part = _list(hits, dead)
+    least = data.draw(st.sampled_from([points for _, points, _ in hits]))
+    part = _list(hits, dead, least=least)
     assert part is not None
     order = Order(np.arange(FIRST + EVENTS), np.zeros(0, np.int64), False)
     rows = written([part], order).rows()
     assert list(zip(rows.event.tolist(), (-rows.score).tolist(), rows.subscription.tolist(), strict=True)) == sorted(
-        expected
+        row for row in expected if -row[1] >= least
     )
 
 
-@pytest.mark.usefixtures("always")
 def test_owners_with_other_clauses_and_many_scores_are_dealt() -> None:
     assert _list([([3], 1, [0]), ([5, 6], 1, [0])], set()) is not None
     assert _list([([3], 1, [0])], set(), several=True) is None
@@ -83,11 +91,17 @@ def test_owners_with_other_clauses_and_many_scores_are_dealt() -> None:
     assert _list([([i], i, [0]) for i in range(17)], set()) is None
 
 
-def test_few_of_many_are_listed() -> None:
-    assert is_less(58_000 * 512, 2_500_000, 512, 8 * 300_000)
-    assert not is_less(679_000 * 512, 3_000_000, 512, 8 * 12_000)
-    assert not is_less(10 * 512, 50_000, 512, 8 * 50_000)
-    assert not is_less(1_500 * 2_048, 1_000_000, 2_048, 32 * 1_000_000)
+def test_scores_are_listed_down_to_those_that_many_events_share() -> None:
+    def least(sizes: dict[int, int], several: bool = False) -> int | None:
+        said = [([i], points, list(range(size))) for points, size in sizes.items() for i in range(50)]
+        hits, owners = _hits(said, several)
+        return least_listed(hits, len(said), owners, EVENTS)
+
+    assert least({0: 90, 3: 1, 2: 2}) == 2
+    assert least({0: 1, 3: 90}) is None
+    assert least({0: 1, 3: 1}) == 0
+    assert least({0: 1, 3: 1}, several=True) is None
+    assert least(dict.fromkeys(range(17), 1)) is None
 
 
 @pytest.mark.parametrize("name", ["keywords", "keywords-news", "keywords-leaf", "w2"])
@@ -98,12 +112,12 @@ def test_a_segment_answers_as_if_all_were_dealt(name: str, monkeypatch: pytest.M
     dead = np.arange(0, 4000, 7, dtype=np.uint32)
     used = []
 
-    def answers(always: bool) -> list[list[list[int]]]:
-        monkeypatch.setattr(listing, "is_less", lambda *_: always)
+    def answers(least: int | None) -> list[list[bytes]]:
+        monkeypatch.setattr(collected, "least_listed", lambda *_: least)
         matcher = BlockEngine().open(parts)
         blocks = [EventBlock.from_events(events[:size]) for size in (3, 300, 2200)]
         return [
-            [column.tolist() for column in matcher.match(block, gone).rows()]
+            [column.tobytes() for column in matcher.match(block, gone).rows()]
             for block in blocks
             for gone in (None, dead)
         ]
@@ -114,7 +128,8 @@ def test_a_segment_answers_as_if_all_were_dealt(name: str, monkeypatch: pytest.M
         return found
 
     monkeypatch.setattr(collected, "listed", spy)
-    assert answers(True) == answers(False)
+    monkeypatch.setattr(collected, "MANY", 0)
+    assert answers(None) == answers(0) == answers(SCORE_SCALE) == answers(2 * SCORE_SCALE)
     assert any(used)
 
 

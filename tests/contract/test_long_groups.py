@@ -1,0 +1,112 @@
+"""Groups of hundreds of records that few events reach, which are sifted: no small population has any."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from functools import cache
+
+import msgspec
+import numpy as np
+import pytest
+
+from index.block import collected, parties, surveying, workspace
+from index.block.engine import BlockEngine
+from index.block.hits import Found, Tally
+from index.engine import Engine, Parts
+from index.event_block import EventBlock
+from schemas.expression import And, Exists, Expression, In, Not, NotIn, Or, Range
+from schemas.records import Event, Subscription
+from schemas.values import Value
+from tests.contract.support import Row, block_engine, expected, numbered, rows
+
+__all__ = ["block_engine"]
+
+PARTIES = (1, 2, 9, 32, 33)
+"""So many events have each key; the last are one too many."""
+
+
+def _listing(rng: random.Random, name: str) -> Expression:
+    values = tuple(rng.sample(range(16), rng.choice((2, 3, 4, 4))))
+    return In(name, values) if rng.random() < 0.7 else NotIn(name, values, False)
+
+
+def _ranging(rng: random.Random, name: str) -> Expression:
+    low = rng.uniform(-2, 8)
+    inside = Range(name, ge=low, lt=low + rng.uniform(6, 10))
+    return inside if rng.random() < 0.8 else Not(inside)
+
+
+def _odd(rng: random.Random, name: str) -> Expression:
+    """Return what sifting cannot decide."""
+    tree = Or((_listing(rng, name), And((_listing(rng, "a"), _listing(rng, "b")))))
+    return rng.choice((tree, Not(Exists("d")), In(name, tuple(rng.sample(range(16), 9)))))
+
+
+KINDS: dict[str, Callable[[random.Random, str], Expression]] = {"lists": _listing, "ranges": _ranging}
+
+
+@cache
+def _case(kind: str, is_plain: bool) -> tuple[Parts, list[Event], list[Row]]:
+    """Return a segment, events, and what the oracle says. Some subscriptions say the same, some only exclude."""
+    rng = random.Random(kind)
+    said: list[Expression] = [NotIn("a", (i, 99), False) for i in range(16)]
+    for key, size in enumerate(PARTIES):
+        for _ in range(100 + 4 * size):
+            leaves = [
+                (_odd if rng.random() < 0.03 else KINDS[kind])(rng, n) for n in rng.sample("abc", rng.randint(1, 3))
+            ]
+            said += [And((In("key", (key,)), *leaves))] * rng.choice((1, 1, 1, 1, 2))
+    said += [In("key", tuple(range(100 + i, 400 + i))) for i in range(40)]  # by which a key is taken to be rare
+    rng.shuffle(said)
+    population: list[Subscription] = numbered(said)
+    happened = [_event(rng, key, is_plain) for key, size in enumerate(PARTIES) for _ in range(size)]
+    rng.shuffle(happened)
+    return BlockEngine().build(population), happened, expected(population, happened)
+
+
+def _event(rng: random.Random, key: int, is_plain: bool) -> Event:
+    held: dict[str, tuple[Value, ...]] = {name: (rng.randrange(16),) for name in "abcd" if rng.random() < 0.8}
+    if is_plain or rng.random() < 0.7:
+        return Event({"key": (key,), **held})
+    return Event({"key": (key,), **held, "c": tuple(rng.sample(range(16), 2))}, {"key": (0.5,)})
+
+
+STRAITS = {
+    "as it is": (workspace, "HITS", workspace.HITS),
+    "a small buffer": (workspace, "HITS", 32 * 40),
+    "little room for parties": (parties, "MEMBERS", 20),
+    "a filter of the chunk": (workspace, "FAR_MASKS", 0),
+    "nothing is worth listing": (surveying, "_MATCH", 1e9),
+}
+
+
+@pytest.mark.parametrize("strait", STRAITS)
+@pytest.mark.parametrize("is_plain", [True, False])
+@pytest.mark.parametrize("kind", KINDS)
+def test_long_groups_give_the_oracles_answers(
+    block_engine: Engine, kind: str, is_plain: bool, strait: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(*STRAITS[strait])
+    parts, happened, wanted = _case(kind, is_plain)
+    matcher, block = block_engine.open(parts), EventBlock.from_events(happened)
+    assert rows(matcher, block) == wanted
+    assert rows(matcher, block, range(0, matcher.count, 3)) == [row for row in wanted if row[1] % 3]
+    best = EventBlock.from_events([msgspec.structs.replace(event, top=3) for event in happened])
+    assert rows(matcher, best) == [row for i, row in enumerate(wanted) if i < 3 or wanted[i - 3][0] != row[0]]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_these_groups_are_sifted(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Else the test above would say nothing of sifting."""
+    add, bits = collected.Collected.add, []
+
+    def spy(self: collected.Collected, counted: Tally, found: Found) -> None:
+        bits.extend(found.thin[: counted.hits].astype(np.uint32).tolist())
+        add(self, counted, found)
+
+    monkeypatch.setattr(collected.Collected, "add", spy)
+    parts, happened, _ = _case(kind, True)
+    BlockEngine(32).open(parts).match(EventBlock.from_events(happened))
+    assert sum(some.bit_count() > 1 for some in bits) > 100
+    assert max(bits).bit_length() > 16
