@@ -15,12 +15,15 @@ import numpy as np
 import numpy.typing as npt
 
 from benchmarks.timing import Stopwatch, fastest
+from index.block import pages
 from index.block.engine import BlockEngine
 from index.block.matcher import BlockMatcher
 from index.block.reached import Touched, touched
 from index.block.spans import Words
+from index.block.streaming import write_past
 from index.engine import Parts
 from index.event_block import EventBlock
+from index.kernel import kernel
 from index.uncollected import no_garbage_collection
 from schemas.records import Event, Subscription
 
@@ -139,6 +142,7 @@ def measure_block(built: Built, events: Sequence[Event], repetitions: int, secon
     alone = fastest(matcher.match, _blocks(few, 0, 1), repetitions, seconds)
     prepared = [make() for make in _blocks(events, 0, size)]
     found = [len(matcher.match(block)) for block in prepared]
+    _written(1)  # compiles
     writing = fastest(_written, [lambda count=count: count for count in found], repetitions, seconds)  # type: ignore[misc]
     again = fastest(matcher.match, [lambda block=block: block for block in prepared], repetitions, seconds)  # type: ignore[misc]
     return BlockResult(
@@ -165,8 +169,16 @@ def _block_size(matcher: BlockMatcher, events: Sequence[Event]) -> int:
 
 
 def _written(count: int) -> npt.NDArray[np.int32]:
-    """Return so many matches of nothing, all of one score."""
-    return np.full(count, 1, np.int32)
+    """Return so many matches of nothing, written past the cache as the engine's are."""
+    found = pages.empty(count, np.int32)
+    _repeat(np.ones(1024, np.int32), found)
+    return found
+
+
+@kernel
+def _repeat(values, out):  # type: ignore[no-untyped-def]
+    for begin in range(0, len(out), len(values)):
+        write_past(values, min(len(values), len(out) - begin), out, begin)
 
 
 def _blocks(events: Sequence[Event], top: int, size: int) -> list[Callable[[], EventBlock]]:
