@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Callable, Sequence
 from itertools import pairwise
 
@@ -20,9 +19,6 @@ _FEW, _FEW_TEXTS = 512, 64
 
 _TEXT, _BOOLEAN, _INTEGER, _DOUBLE = b"sbif"
 _NUMBER = np.dtype([("kind", "u1"), ("content", "<i8")])
-_FEW_OFFSETS = np.arange(128) * _NUMBER.itemsize
-"""Where numbers begin that are so few that they are sooner packed without NumPy."""
-
 _MARK = "\x80"
 """Stands before each text until it is known to be the only character that is not ASCII."""
 
@@ -87,10 +83,6 @@ def _booleans(values: Sequence[Value]) -> ByteRows:
 
 
 def _integers(values: Sequence[Value]) -> ByteRows:
-    if len(values) < len(_FEW_OFFSETS):
-        data = bytearray(struct.pack("<" + "xq" * len(values), *values))
-        data[:: _NUMBER.itemsize] = b"i" * len(values)
-        return ByteRows(np.frombuffer(data, np.uint8), _FEW_OFFSETS[: len(values) + 1])
     return _numbers(_INTEGER, np.array(values, np.int64))
 
 
