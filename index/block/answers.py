@@ -110,6 +110,7 @@ def written(parts: Sequence[Part], order: Order) -> Matches:
     order
         How the block was matched.
     """
+    pages.age()  # small answers ask for no pages, and must not keep those of a burst for ever
     if not parts:
         return Matches(np.zeros(len(order.event) + 1, np.int64), np.empty(0, np.int32), np.empty(0, np.int64))
     ready = parts[0].ready if len(parts) == 1 and not order.is_arranged else None

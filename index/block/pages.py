@@ -27,7 +27,7 @@ _HUGE = 1 << 21
 """Bytes of a huge page."""
 
 _PATIENCE = 1000
-"""Arrays, large or small, that may be asked for before pages that none of them was given are kept no longer."""
+"""After so many steps, one for each aligned array and each answer, pages that nobody was given are kept no longer."""
 
 _free: list[tuple[int, mmap.mmap]] = []
 """What is kept, with when it was given back; what is done to it is one step each, so threads may share it."""
@@ -39,9 +39,7 @@ def empty(shape: int | tuple[int, ...], kind: type[Any], boundary: int = LINE_BY
     """Return an array that holds anything, and begins at a multiple of so many bytes."""
     dtype = np.dtype(kind)
     size = (math.prod(shape) if isinstance(shape, tuple) else shape) * dtype.itemsize
-    now = next(_clock)
-    if _free:
-        _forget(now)
+    age()
     room = np.empty(size + boundary, np.uint8) if size < LARGE else _pages(size + _HUGE)
     first = -room.ctypes.data % (boundary if size < LARGE else _HUGE)
     return room[first : first + size].view(dtype).reshape(shape)
@@ -95,7 +93,9 @@ def _give_back(pages: mmap.mmap) -> None:
     _free.append((next(_clock), pages))
 
 
-def _forget(now: int) -> None:
+def age() -> None:
+    """Count a step, and give back to the system what has not been used for too many."""
+    now = next(_clock)
     for entry in _free[:]:
         if entry[0] < now - _PATIENCE:
             _remove(entry)  # the last that refers to pages gives them back to the system

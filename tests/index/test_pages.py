@@ -14,6 +14,10 @@ import numpy.typing as npt
 import pytest
 
 from index.block import pages
+from index.block.engine import BlockEngine
+from index.event_block import EventBlock
+from schemas.expression import In
+from schemas.records import Event, Subscription
 
 MEGABYTE = 1 << 20
 
@@ -97,3 +101,18 @@ def test_a_forked_process_has_pages_of_its_own() -> None:
         os._exit(0)
     assert os.waitpid(child, 0)[1] == 0
     assert (pages.empty(2 * MEGABYTE, np.uint8) == 1).all()
+
+
+@pytest.mark.parametrize(("value", "top"), [(1, 5), (1, 0), (2, 0)])
+def test_small_blocks_let_go_of_what_a_large_one_has_left(
+    value: int, top: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    matcher = BlockEngine().open(BlockEngine().build([Subscription("s", In("a", (1,)))]))
+    block = EventBlock.from_events([Event({"a": (value,)})], top)
+    matcher.match(block)
+    monkeypatch.setattr(pages, "_PATIENCE", 3)
+    pages.empty(pages.LARGE, np.uint8)
+    left = pages._free[-1]
+    for _ in range(5):
+        matcher.match(block)
+    assert left not in pages._free
