@@ -9,11 +9,10 @@ from index.block.listing import listed
 from index.block.ordering import Dealer, arranged
 from index.block.scene import Scene
 from index.block.surveying import least_listed
+from schemas.values import INT64_MAX, INT64_MIN
 
 MANY = 2.5
 """Hits of fewer matches than this, on the average, are sorted as matches: a mask costs more than so few are worth."""
-
-_LOWEST, _HIGHEST = -(2**63), 2**63 - 1
 
 
 class Collected:
@@ -80,11 +79,11 @@ class Collected:
         """List the hits, deal them, or each a share; or leave them to be sorted with the single matches."""
         hits, size, events = self._hits, self._size, self._events
         first, owners, parties = self._scene.first, self._scene.owners, self._scene.memory.parties
-        least = _LOWEST if self._matches < MANY * size else least_listed(hits, size, owners, events)
+        least = INT64_MIN if self._matches < MANY * size else least_listed(hits, size, owners, events)
         found: list[Part] = []
-        most = _HIGHEST
+        most = INT64_MAX
         if least is not None and (part := listed(hits, size, least, owners, parties, first, events)):
-            if least == _LOWEST:
+            if least == INT64_MIN:
                 return [part]
             found, most = [part], least - 1
         size, owned = map(int, keep_below(self._lanes, hits, size, most, owners, parties))

@@ -22,7 +22,9 @@ _INSERTED = 32
 def sort_ordinals(ordinals, stop, spare):  # type: ignore[no-untyped-def]
     """Sort int32 from 0 up to ``stop``; ``spare``, `DIGITS` more than they are, is memory to work with."""
     n = len(ordinals)
-    if n <= _INSERTED or _ascend(ordinals):
+    if _ascend(ordinals):
+        return
+    if n <= _INSERTED:
         insert(ordinals)
         return
     bits, passes = 1, 1
