@@ -26,7 +26,8 @@ def prepared(value: Fields) -> Fields:
         return value
     image = np.zeros(_write(value, np.zeros(0, np.uint8)), np.uint8)
     _write(value, image)
-    made = prepared_class(typeof(value))(image.tobytes())
+    kind = prepared_class(typeof(value), len(image))
+    made = image.view(kind.numpy_type, kind)
     vars(made).update(value._asdict())
     return cast(Fields, made)
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import zlib
 from functools import cache
-from typing import Any, NamedTuple, NoReturn, TypeVar
+from typing import Any, NoReturn, TypeVar
 
+import numpy as np
 from llvmlite import ir
 from numba.core import cgutils, types
 from numba.core.typing.templates import AttributeTemplate
@@ -52,23 +53,30 @@ def bundle(kind: Kind) -> Kind:
     return kind
 
 
-class _Image(NamedTuple):
-    image: bytes
+class Prepared(np.ndarray[Any, Any]):
+    """A bundle of the type ``numba_type`` as the bytes that kernels read; `index.prepared` makes them.
 
-
-class Prepared(_Image):
-    """A bundle of the type ``numba_type`` as the bytes that kernels read; `index.prepared` makes them."""
+    It is an array of one record, of a ``numpy_type`` that each type of bundle has for itself. Numba knows that again
+    by its address, where it reads the names of a tuple and its fields in each call, 0.7 µs a tuple.
+    """
 
     numba_type: Bundle
+    numpy_type: np.dtype[np.void]
 
-    def __reduce__(self) -> NoReturn:
+    def __reduce_ex__(self, _protocol: object) -> NoReturn:
         raise TypeError("a prepared bundle holds addresses, so it cannot be copied or sent to another process")
+
+    def __deepcopy__(self, _memo: object = None) -> NoReturn:
+        self.__reduce_ex__(None)
+
+    __copy__ = __deepcopy__
 
 
 @cache
-def prepared_class(kind: Bundle) -> type[Prepared]:
-    """Return the class for a type. Numba tells named tuples apart by their class names, so each has its own."""
-    return type(f"Prepared{id(kind)}", (Prepared,), {"numba_type": kind})  # the cache keeps the id taken
+def prepared_class(kind: Bundle, size: int) -> type[Prepared]:
+    """Return the class for a type of so many bytes; its fields hide what an array has of their names, as ``data``."""
+    record = np.dtype([(f"bundle{id(kind)}", np.void, size)])  # the cache keeps the id taken
+    return type("Prepared", (Prepared,), {**dict.fromkeys(kind.held.fields), "numba_type": kind, "numpy_type": record})
 
 
 typeof_impl.register(Prepared)(lambda value, _context: value.numba_type)
@@ -120,19 +128,21 @@ def _unbox(kind: Bundle, value: Any, call: Any) -> NativeValue:
 
 
 def _lay_out(kind: Any, value: Any, place: Any, failed: Any, call: Any) -> None:
-    """Write a value of Python's to its place in a bundle; a named tuple of one item is a prepared one."""
+    """Write a value of Python's to its place in a bundle; an array in the place of a named tuple is a prepared one."""
     builder, python = call.builder, call.pyapi
     if not isinstance(kind, types.NamedTuple | types.NamedUniTuple):
         native = call.unbox(kind, value)
         builder.store(native.value, place)
         builder.store(builder.or_(builder.load(failed), native.is_error), failed)
         return
-    if len(kind) == 1:
-        raise TypeError(f"{kind.instance_class.__name__} has one field; a named tuple in a bundle needs two or more")
-    with builder.if_else(builder.icmp_signed("==", python.tuple_size(value), cgutils.intp_t(1))) as (prepared, plain):
+    image = call.context.make_array(types.uint8[::1])(call.context, builder)
+    is_array = cgutils.is_null(
+        builder, python.numba_array_adaptor(value, builder.bitcast(image._getpointer(), python.voidptr))
+    )
+    with builder.if_else(is_array) as (prepared, plain):
         with prepared:
             size = cgutils.intp_t(call.context.get_abi_sizeof(call.context.get_value_type(kind)))
-            cgutils.raw_memcpy(builder, place, python.bytes_as_string(python.tuple_getitem(value, 0)), size, 1)
+            cgutils.raw_memcpy(builder, place, image.data, size, 1)
         with plain:
             for i, field in enumerate(kind):
                 _lay_out(

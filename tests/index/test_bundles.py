@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import pickle
 import sys
 import weakref
@@ -83,11 +84,30 @@ def test_a_prepared_bundle_stands_for_it_alone_and_inside_another(kind: type[Any
 def test_a_prepared_bundle_keeps_its_arrays_as_long_as_it_lives_and_stays_in_its_process() -> None:
     ends = prepared(Ends(np.zeros(3), np.zeros(3, np.int64)))
     source = weakref.ref(ends.source)
-    with pytest.raises(TypeError, match="holds addresses"):
-        pickle.dumps(ends)
+    for copied in (pickle.dumps, copy.copy, copy.deepcopy):
+        with pytest.raises(TypeError, match="holds addresses"):
+            copied(ends)
     assert source() is not None
     del ends
     assert source() is None
+
+
+@bundle
+class Named(NamedTuple):
+    data: Any
+    size: int
+
+
+@kernel
+def last_of(named):  # type: ignore[no-untyped-def]
+    return named.data[named.size - 1]
+
+
+def test_fields_of_a_prepared_bundle_may_be_named_as_those_of_an_array() -> None:
+    numbers = np.array([7, 8, 9])
+    named = prepared(Named(numbers, 2))
+    assert named.data is numbers
+    assert (named.size, last_of(named)) == (2, 8)
 
 
 def test_a_function_that_counts_references_is_refused() -> None:
