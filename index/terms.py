@@ -26,7 +26,7 @@ import numpy as np
 import numpy.typing as npt
 
 from index.byte_rows import ByteRows, Offsets
-from index.kernel import bundle, kernel
+from index.kernel import bundle, inlined, kernel
 from schemas.values import INT64_MAX, INT64_MIN, Value
 
 PROBE_LIMIT = 64
@@ -167,22 +167,29 @@ def _fill(tags, data, offsets, seed, slots):  # type: ignore[no-untyped-def]
 @kernel
 def _find(held, tags, data, offsets, found):  # type: ignore[no-untyped-def]
     for i in range(len(found)):
-        found[i] = find_key(held, tags[i], data, offsets[i], offsets[i + 1])
+        slot = home_slot(held, tags[i], data, offsets[i], offsets[i + 1])
+        found[i] = find_key(held, slot, tags[i], data, offsets[i], offsets[i + 1])
 
 
-@kernel
-def find_key(held, tag, data, start, stop):  # type: ignore[no-untyped-def]
-    """Return the ordinal of one pair, or -1, as `Dictionary.find` does.
+@inlined
+def home_slot(held, tag, data, start, stop):  # type: ignore[no-untyped-def]
+    """Return where the search for a pair begins."""
+    if tag < 0:
+        return np.int64(0)
+    return np.int64(_hash(tag, data, start, stop, held.seed[0]) & np.uint64(len(held.slots) - 1))
+
+
+@inlined
+def find_key(held, slot, tag, data, start, stop):  # type: ignore[no-untyped-def]
+    """Return the ordinal of one pair, or -1, as `Dictionary.find` does, given its `home_slot`.
 
     The slots are never full, so every probe ends.
     """
     if tag < 0 or start == stop:
         return np.int32(-1)
-    mask = np.uint64(len(held.slots) - 1)
-    slot = _hash(tag, data, start, stop, held.seed[0]) & mask
     while held.slots[slot] >= 0:
         key = held.slots[slot]
         if held.tags[key] == tag and _same(held.data, held.offsets[key], held.offsets[key + 1], data, start, stop):
             return key
-        slot = (slot + np.uint64(1)) & mask
+        slot = (slot + 1) & (len(held.slots) - 1)
     return np.int32(-1)

@@ -10,6 +10,7 @@ import numpy.typing as npt
 
 from index.byte_rows import ByteRows
 from index.exact_numbers import ExactNumbers
+from index.kernel import kernel
 from index.slices import starts_of
 from index.terms import text_bytes, value_bytes
 from schemas.values import Value
@@ -18,7 +19,9 @@ _FEW, _FEW_TEXTS = 512, 64
 """So few values of several types, or texts beyond ASCII, are sooner written one by one."""
 
 _TEXT, _BOOLEAN, _INTEGER, _DOUBLE = b"sbif"
-_NUMBER = np.dtype([("kind", "u1"), ("content", "<i8")])
+_NUMBER_BYTES = 9
+"""A letter for the kind, then eight bytes, the lowest first."""
+
 _MARK = "\x80"
 """Stands before each text until it is known to be the only character that is not ASCII."""
 
@@ -83,7 +86,7 @@ def _booleans(values: Sequence[Value]) -> ByteRows:
 
 
 def _integers(values: Sequence[Value]) -> ByteRows:
-    return _numbers(_INTEGER, np.array(values, np.int64))
+    return _numbers(np.array(values, np.int64))
 
 
 def _doubles(values: Sequence[Value]) -> ByteRows:
@@ -92,18 +95,30 @@ def _doubles(values: Sequence[Value]) -> ByteRows:
 
 def number_rows(numbers: ExactNumbers) -> ByteRows:
     """Return each number's `index.terms.value_bytes`: a 64-bit integer is written as one, and a NaN as nothing."""
-    rows = _numbers(np.where(numbers.whole, np.uint8(_INTEGER), np.uint8(_DOUBLE)), numbers.content)
+    rows = _numbers(numbers.content.copy(), ~numbers.whole)  # a copy is of the one kind that is compiled
     held = numbers.whole | ~np.isnan(numbers.double)
     if held.all():
         return rows
-    offsets = starts_of(held * _NUMBER.itemsize, len(held))
+    offsets = starts_of(held * _NUMBER_BYTES, len(held))
     return ByteRows(rows.take(held.nonzero()[0]).data, offsets)
 
 
-def _numbers(kind: npt.ArrayLike, content: npt.NDArray[np.int64]) -> ByteRows:
-    rows = np.empty(len(content), _NUMBER)
-    rows["kind"], rows["content"] = kind, content
-    return ByteRows(rows.view(np.uint8), np.arange(0, rows.nbytes + 1, _NUMBER.itemsize))
+def _numbers(content: npt.NDArray[np.int64], is_double: npt.NDArray[np.bool_] | None = None) -> ByteRows:
+    data, offsets = np.empty(_NUMBER_BYTES * len(content), np.uint8), np.empty(len(content) + 1, np.int64)
+    _write_integers(content, data, offsets)
+    if is_double is not None:
+        data[::_NUMBER_BYTES][is_double] = _DOUBLE
+    return ByteRows(data, offsets)
+
+
+@kernel
+def _write_integers(content, data, offsets):  # type: ignore[no-untyped-def]
+    offsets[0] = 0
+    for i in range(len(content)):
+        at, number = _NUMBER_BYTES * i, content[i]
+        data[at], offsets[i + 1] = _INTEGER, at + _NUMBER_BYTES
+        for byte in range(1, _NUMBER_BYTES):
+            data[at + byte], number = number & 0xFF, number >> 8
 
 
 _COLUMNS: tuple[tuple[type, Callable[[Sequence[Value]], ByteRows]], ...] = (

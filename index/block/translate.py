@@ -12,20 +12,24 @@ from index.block.arrangement import Arrangement, Order, Standing
 from index.block.entries import Entries, fill_plain
 from index.block.layout import Int32s, Int64s, LadderArrays, RowArrays
 from index.block.masks import Marks
+from index.block.prefetching import prefetch
 from index.block.value_tests import ValueTests
 from index.byte_rows import ByteRows, compare
 from index.derivations import families
 from index.derived_block import ExtendedBlock, extended
 from index.engine import Parts
 from index.event_block import EventBlock
-from index.kernel import kernel
+from index.kernel import inlined, kernel
 from index.lower_bound import lower_bound
 from index.prepared import prepared
-from index.terms import Dictionary, find_key
+from index.terms import Dictionary, find_key, home_slot
 from index.value_rows import value_rows
 
 _INSERTED = 128
 """So many entries of an event are sorted by insertion."""
+
+_TOGETHER = 32
+"""So many terms are looked up side by side: each takes three reads that wait for one another, but not for others'."""
 
 _FEW_NAMES = 64
 _KNOWN_NAMES = 4096
@@ -222,10 +226,26 @@ def _find_rows(  # type: ignore[no-untyped-def]
     terms, exists, name_ordinal, term_name, keys, key_offsets, attribute, term_row, exists_row
 ):
     """Write what `_rows_of` returns; an attribute that is unknown is -1."""
-    for term in range(len(term_name)):
-        of = name_ordinal[term_name[term]]
-        attribute[term], exists_row[term] = of, exists[of] if of >= 0 else 0
-        term_row[term] = 1 + find_key(terms, of, keys, key_offsets[term], key_offsets[term + 1])
+    for first in range(0, len(term_name), _TOGETHER):
+        stop = min(first + _TOGETHER, len(term_name))
+        for term in range(first, stop):  # a term's slot stands in the place of its row meanwhile
+            of = name_ordinal[term_name[term]]
+            attribute[term], exists_row[term] = of, exists[of] if of >= 0 else 0
+            term_row[term] = home_slot(terms, of, keys, key_offsets[term], key_offsets[term + 1])
+            prefetch(terms.slots, term_row[term])  # type: ignore[no-untyped-call]
+        _fetch_keys(terms, term_row[first:stop])
+        for term in range(first, stop):
+            slot = np.int64(term_row[term])
+            term_row[term] = 1 + find_key(terms, slot, attribute[term], keys, key_offsets[term], key_offsets[term + 1])
+
+
+@inlined
+def _fetch_keys(terms, slots):  # type: ignore[no-untyped-def]
+    """Begin to fetch the keys that stand in some slots; for one that is empty, the first of all."""
+    for i in range(len(slots)):
+        key = max(terms.slots[slots[i]], 0)
+        prefetch(terms.tags, key)  # type: ignore[no-untyped-call]
+        prefetch(terms.data, terms.offsets[key])  # type: ignore[no-untyped-call]
 
 
 @kernel
