@@ -136,7 +136,7 @@ def complete(n, scene, found):  # type: ignore[no-untyped-def]
 def tally(lanes, n, scene, found):  # type: ignore[no-untyped-def]
     """Return the fields of `Tally` for the first ``n`` hits; those that may have to be scored are wide afterwards."""
     plain, late, single, total = scene.memory.plain, np.int64(0), np.int64(0), np.int64(0)
-    are_plain = not some(load(lanes, scene.chunk.masks, ALL) & ~load(lanes, plain, 0))
+    are_plain = _are_plain(lanes, scene)
     for i in range(n):
         events, each = events_of_hit(lanes, found, i), owners_of(found.owner[i], scene.owners.start)
         total += events * each
@@ -158,7 +158,7 @@ def settle(lanes, n, scene, found, hits, size, singles):  # type: ignore[no-unty
         How many hits and how many single matches there are then.
     """
     memory, owners, plain, written = scene.memory, scene.owners, scene.memory.plain, 0
-    are_plain = not some(load(lanes, scene.chunk.masks, ALL) & ~load(lanes, plain, 0))
+    are_plain = _are_plain(lanes, scene)
     for i in range(n):
         _fetch_ahead(i, n, are_plain, scene, found)
         if found.known[i]:
@@ -205,6 +205,12 @@ def scatter(lanes, base, owners, hits, size, events, singles):  # type: ignore[n
         for k in range(list_members(lanes, hits.mask[i], events)):
             n = _put(base + events[k], hits.owner[i], hits.points[i], owners, singles, n)
     return n
+
+
+@inlined
+def _are_plain(lanes, scene):  # type: ignore[no-untyped-def]
+    """Return whether all events of the chunk are."""
+    return not some(load(lanes, scene.chunk.masks, ALL) & ~load(lanes, scene.memory.plain, 0))
 
 
 @inlined

@@ -63,9 +63,15 @@ def widen(lanes, hits, i, parties):  # type: ignore[no-untyped-def]
     """Write the mask of hit ``i`` if it is thin, which it is no longer then."""
     if hits.thin[i] != WIDE:
         party, bits = word_of_hit(hits, i, 0)
-        store(everywhere(lanes, 0), hits.mask, i)
+        write_mask(lanes, bits, parties, party, hits.mask[i])
         hits.thin[i] = WIDE
-        while bits != np.uint64(0):
-            event = np.int64(parties[party + lowest_bit(bits)])  # type: ignore[no-untyped-call]
-            hits.mask[i, event >> 6] |= np.uint64(1) << np.uint64(event & 63)
-            bits = without_lowest(bits)  # type: ignore[no-untyped-call]
+
+
+@inlined
+def write_mask(lanes, bits, events, first, mask):  # type: ignore[no-untyped-def]
+    """Write the mask, uint64 [W], of some listed events: bit i stands for ``events[first + i]``."""
+    store(everywhere(lanes, 0), mask, 0)
+    while bits != np.uint64(0):
+        event = np.int64(events[first + lowest_bit(bits)])  # type: ignore[no-untyped-call]
+        mask[event >> 6] |= np.uint64(1) << np.uint64(event & 63)
+        bits = without_lowest(bits)  # type: ignore[no-untyped-call]

@@ -7,8 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from index.block import pages
-from index.block.bits import lowest_bit
-from index.block.comparing import AT_ONCE, inside
+from index.block.comparing import inside
 from index.block.filters import FILTER_GAP
 from index.block.lanes import everywhere, load, some, store
 from index.block.layout import (
@@ -23,15 +22,13 @@ from index.block.layout import (
     UInt8s,
     UInt64s,
 )
+from index.block.parties import PARTY, write_mask
 from index.block.rank_tables import is_inside, joined, runs_of
 from index.kernel import inlined
 
 FOUND = -1
 EMPTY = -2
 """What testing a record comes to; a number that is not negative is a row that must be derived before."""
-
-FEW_RANGED = AT_ONCE
-"""Of so many events the ranks are compared with an interval, instead of a mask made for it."""
 
 _GATHERED = 8
 """So many ranks are gathered at a time, whatever stands behind the listed events: a number from 0 to 64 W."""
@@ -47,7 +44,7 @@ class Near(NamedTuple):
     of
         int64 [ladders]: the group for which a ladder's ranks are here.
     rank
-        int32 [ladders, FEW_RANGED].
+        int32 [ladders, PARTY].
     """
 
     group: Int64s
@@ -57,7 +54,7 @@ class Near(NamedTuple):
     @classmethod
     def of_ladders(cls, ladders: int) -> Near:
         """Return room for the ranks on so many ladders."""
-        return cls(np.zeros(1, np.int64), np.zeros(ladders, np.int64), pages.zeros((ladders, FEW_RANGED), np.int32))
+        return cls(np.zeros(1, np.int64), np.zeros(ladders, np.int64), pages.zeros((ladders, PARTY), np.int32))
 
 
 class Scratch(NamedTuple):
@@ -145,15 +142,16 @@ def one(event, words, k, stop, chunk, memory):  # type: ignore[no-untyped-def]
 def many(lanes, words, k, stop, n, chunk, memory):  # type: ignore[no-untyped-def]
     """Narrow ``memory.start`` by a program into ``memory.scratch.mask``; return what `one` does.
 
-    ``n`` is how many events those are, if ``memory.few`` lists them all, or more than `FEW_RANGED`.
+    ``n`` is how many events those are, if ``memory.few`` lists them all, or more than `PARTY`.
     """
     saved, resume = memory.scratch.saved, memory.scratch.resume
     depth, nothing = 0, everywhere(lanes, 0)
     union = nothing
-    if n <= FEW_RANGED and k < stop and words[k] >= 0 and words[k] & INTERVAL:
-        k, left = _ranged(lanes, words, k, stop, n, chunk.ranks, memory)
+    if n <= PARTY and k < stop and words[k] >= 0 and words[k] & INTERVAL:
+        k, left = by_ranks(words, k, stop, n, chunk.ranks, memory)
         if left == 0:
             return np.int64(EMPTY)
+        write_mask(lanes, np.uint64(left), memory.few, 0, memory.scratch.mask)
         mask = load(lanes, memory.scratch.mask, 0)
     else:
         mask = load(lanes, memory.start, 0)
@@ -204,22 +202,6 @@ def _fill(lanes, ladder, low, high, chunk, out):  # type: ignore[no-untyped-def]
     several = chunk.ranks.several[ladder]
     for x in range(len(lanes)):
         out[0, x] = joined(a, b, x, several, chunk.ranks.masks) if a >= 0 else np.uint64(0)
-
-
-@inlined
-def _ranged(lanes, words, k, stop, n, ranks, memory):  # type: ignore[no-untyped-def]
-    """Do what `by_ranks` does, and write who is left to the mask."""
-    mask = memory.scratch.mask
-    k, left = by_ranks(words, k, stop, n, ranks, memory)
-    if left != 0:
-        for x in range(len(lanes)):
-            mask[x] = np.uint64(0)
-        bits = np.uint64(left)
-        while bits != np.uint64(0):
-            event = memory.few[lowest_bit(bits)]  # type: ignore[no-untyped-call]
-            mask[event >> 6] |= np.uint64(1) << np.uint64(event & 63)
-            bits &= bits - np.uint64(1)
-    return k, left
 
 
 @inlined
