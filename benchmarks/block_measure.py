@@ -6,7 +6,7 @@ import cProfile
 import pstats
 import time
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple, get_args
 
@@ -14,7 +14,7 @@ import msgspec
 import numpy as np
 import numpy.typing as npt
 
-from benchmarks.timing import Stopwatch, fastest
+from benchmarks.timing import Stopwatch, Trial, in_turn
 from index.block import pages
 from index.block.engine import BlockEngine
 from index.block.matcher import BlockMatcher
@@ -41,6 +41,9 @@ MOST_MATCHES = 200_000_000
 
 ALONE = 64
 """Events of the measurement of one event alone."""
+
+FORCED_ROUNDS = 3
+"""Masks of a width that the engine has not chosen are timed so often at most: no limit is judged by them."""
 
 
 class Cost(msgspec.Struct, frozen=True):
@@ -126,30 +129,24 @@ def build_block(subscriptions: Sequence[Subscription]) -> Built:
 
 
 def measure_block(built: Built, events: Sequence[Event], repetitions: int, seconds: float) -> BlockResult:
-    """Measure a segment that has been built."""
-    parts = built.parts
-    timings, size = [], _block_size(BlockEngine().open(parts), events)
-    for words in (None, *get_args(Words)):
-        matcher = BlockEngine(words).open(parts)
-        for top in TOPS:
-            blocks = _blocks(events, top, BLOCK if top else size)
-            matcher.match(blocks[0]())  # a shorter one may have narrower masks, and leave compiling to be timed
-            span = fastest(matcher.match, blocks, repetitions, seconds)
-            timings.append(Timing(words, top, Cost(*span.over(len(events)))))
-    matcher = BlockEngine().open(parts)
-    few = events[:ALONE]
-    matcher.match(EventBlock.from_events(few[:1]))
-    alone = fastest(matcher.match, _blocks(few, 0, 1), repetitions, seconds)
+    """Measure a segment that has been built; see `benchmarks.timing.in_turn` for the repetitions and the seconds."""
+    matcher, few = BlockEngine().open(built.parts), events[:ALONE]
+    size = _block_size(matcher, events)
     prepared = [make() for make in _blocks(events, 0, size)]
     found = [len(matcher.match(block)) for block in prepared]
-    _written(1)  # compiles
-    writing = fastest(_written, [lambda count=count: count for count in found], repetitions, seconds)  # type: ignore[misc]
-    again = fastest(matcher.match, [lambda block=block: block for block in prepared], repetitions, seconds)  # type: ignore[misc]
+    trials = [
+        *_streams(matcher, events, size),
+        Trial(matcher.match, _blocks(few, 0, 1)),
+        Trial(matcher.match, [lambda block=block: block for block in prepared]),  # type: ignore[misc]
+        Trial(_written, [lambda count=count: count for count in found]),  # type: ignore[misc]
+    ]
+    *streams, alone, again, writing = in_turn(_compiled(trials), repetitions, seconds)
+    timings = [Timing(None, top, Cost(*span.over(len(events)))) for top, span in zip(TOPS, streams, strict=True)]
     return BlockResult(
         built.seconds,
-        {name: array.nbytes / built.subscriptions for name, array in parts.items()},
+        {name: array.nbytes / built.subscriptions for name, array in built.parts.items()},
         sum(found) / len(events),
-        timings,
+        [*timings, *_forced(built.parts, events, size, min(repetitions, FORCED_ROUNDS), seconds)],
         Cost(*alone.over(len(few))),
         Cost(*again.over(len(events))),
         _phases(matcher.match, prepared, len(events)),
@@ -157,6 +154,26 @@ def measure_block(built: Built, events: Sequence[Event], repetitions: int, secon
         touched(matcher, prepared[0]),
         min(size, len(events)),
     )
+
+
+def _forced(parts: Parts, events: Sequence[Event], size: int, rounds: int, seconds: float) -> Iterator[Timing]:
+    """Yield the timings of each width of masks; the widths share the seconds."""
+    for words in (widths := get_args(Words)):
+        trials = _compiled(_streams(BlockEngine(words).open(parts), events, size))
+        for top, span in zip(TOPS, in_turn(trials, rounds, seconds / len(widths)), strict=True):
+            yield Timing(words, top, Cost(*span.over(len(events))))
+
+
+def _streams(matcher: BlockMatcher, events: Sequence[Event], size: int) -> list[Trial]:
+    """Return a trial for each of `TOPS`; blocks have ``size`` events where all matches are wanted."""
+    return [Trial(matcher.match, _blocks(events, top, BLOCK if top else size)) for top in TOPS]
+
+
+def _compiled(trials: list[Trial]) -> list[Trial]:
+    """Return trials whose first input has been called with: a shorter one might leave compiling to be timed."""
+    for trial in trials:
+        trial.call(trial.makers[0]())
+    return trials
 
 
 def _block_size(matcher: BlockMatcher, events: Sequence[Event]) -> int:

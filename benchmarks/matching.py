@@ -161,10 +161,8 @@ def _options() -> argparse.Namespace:
     options.add_argument("--others", nargs="*", choices=OTHERS, default=OTHERS, help="with whom ours is compared")
     options.add_argument("--compared", type=count, default=64, help="how many of the events the others are given")
     options.add_argument("--seed", type=int, default=SEED, help="decides subscriptions and events (1)")
-    options.add_argument("--repetitions", type=count, default=5, help="the fastest one counts")
-    options.add_argument(
-        "--seconds", type=amount, default=20.0, help="no repetition begins after so long, a measurement"
-    )
+    options.add_argument("--repetitions", type=count, default=20, help="of each block; the fastest counts (20)")
+    options.add_argument("--seconds", type=amount, default=30.0, help="no repetition begins after so long, a size (30)")
     options.add_argument(
         "--limit", type=amount, default=300.0, help="the processor's seconds that one of the others may take"
     )

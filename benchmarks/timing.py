@@ -7,7 +7,7 @@ import gc
 import math
 import time
 from collections.abc import Callable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from llvmlite import binding
 
@@ -43,6 +43,13 @@ class Stopwatch:
         return Span(time.thread_time() - self._cpu, time.perf_counter() - self._wall)
 
 
+class Trial(NamedTuple):
+    """What is timed, and the makers of its inputs; see `fastest`."""
+
+    call: Callable[[Any], object]
+    makers: Sequence[Callable[[], Any]]
+
+
 def fastest(
     call: Callable[[Input], object], makers: Sequence[Callable[[], Input]], repetitions: int, seconds: float
 ) -> Span:
@@ -59,19 +66,31 @@ def fastest(
     seconds
         No further repetition begins after this long.
     """
-    best = [Span(math.inf, math.inf)] * len(makers)
+    return in_turn([Trial(call, makers)], repetitions, seconds)[0]
+
+
+def in_turn(trials: Sequence[Trial], rounds: int, seconds: float) -> list[Span]:
+    """Do the same for trials that take turns; no further round begins after so many seconds.
+
+    A shared machine is slow for seconds on end. In turns such a spell takes some calls from each trial, not all from
+    one, and no trial finds the caches as it has left them.
+    """
+    best = [[Span(math.inf, math.inf)] * len(trial.makers) for trial in trials]
     began = time.perf_counter()
     with no_garbage_collection():
-        for repetition in range(repetitions):
-            if repetition and time.perf_counter() - began > seconds:
+        for _ in range(rounds):
+            for trial, spans in zip(trials, best, strict=True):
+                for place, make in enumerate(trial.makers):
+                    spans[place] = Span(*map(min, spans[place], _timed(trial.call, make())))
+            if time.perf_counter() - began > seconds:
                 break
-            for place, make in enumerate(makers):
-                given = make()
-                watch = Stopwatch()
-                call(given)
-                passed = watch.read()
-                best[place] = Span(min(best[place].cpu, passed.cpu), min(best[place].wall, passed.wall))
-    return Span(sum(span.cpu for span in best), sum(span.wall for span in best))
+    return [Span(sum(span.cpu for span in spans), sum(span.wall for span in spans)) for spans in best]
+
+
+def _timed(call: Callable[[Input], object], given: Input) -> Span:
+    watch = Stopwatch()
+    call(given)
+    return watch.read()
 
 
 def processor() -> str:

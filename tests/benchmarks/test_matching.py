@@ -24,7 +24,7 @@ from benchmarks.compare.plain import Makers, branches, translate
 from benchmarks.matching_report import draw, write_table
 from benchmarks.matching_results import Compared, Measured, load, store
 from benchmarks.reach import REACH, verdicts
-from benchmarks.timing import Span, fastest
+from benchmarks.timing import Span, Trial, fastest, in_turn
 from benchmarks.workloads.registry import WORKLOADS, workload
 from index.block.engine import BlockEngine
 from index.block.reached import Touched
@@ -51,6 +51,14 @@ def test_each_input_is_made_anew_and_its_fastest_call_counts() -> None:
     assert 0 < span.wall < 1
     assert 0 <= span.cpu < 1
     assert Span(2.0, 4.0).over(1000) == Span(2.0, 4.0)
+
+
+def test_trials_take_turns_and_each_has_its_own_fastest_calls(monkeypatch: pytest.MonkeyPatch) -> None:
+    spent: list[int] = []
+    monkeypatch.setattr("time.thread_time", lambda: sum(spent))
+    costs = iter([5, 20, 300, 1, 40, 700]).__next__
+    spans = in_turn([Trial(spent.append, [costs, costs]), Trial(spent.append, [costs])], rounds=2, seconds=60)
+    assert [span.cpu for span in spans] == [1 + 20, 300]
 
 
 def test_no_repetition_begins_when_the_time_is_up() -> None:
