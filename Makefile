@@ -1,7 +1,8 @@
 # Each target creates the virtual environment .venv if it needs it. docs/development.md has the details.
 #   make demo           match real flights against example subscriptions, on a temporary broker and Spark job
 #   make console        show the same flights in the web console, until Ctrl-C
-#   make test           run all tests in two processes; those of the console need Chromium
+#   make test           test every behaviour, in two processes; the tests of the console need Chromium
+#   make test-all       also run the exhaustive repetitions: all engines, bounds checks, benchmark scripts
 #   make test-fast      run the quick tests, which need no Java
 #   make upgrade-test   kill a job of the last release mid-batch and resume it on the present code
 #   make check          check formatting, lint, types and import layers
@@ -34,7 +35,7 @@ COMPILE = echo "tocsin: compiling the matching kernels (first run only)" >&2 && 
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
 
-.PHONY: help demo console setup test test-fast upgrade-test check bench papers faults soak fuzz fuzz-matching event-ruler golden docs lock clean java
+.PHONY: help demo console setup test test-all test-fast upgrade-test check bench papers faults soak fuzz fuzz-matching event-ruler golden docs lock clean java
 
 help:
 	@sed -n 's/^#   //p' Makefile
@@ -49,6 +50,9 @@ console: java $(VENV)/.has-demo
 setup: java $(VENV)/.has-archive
 
 test: setup
+	$(PYTEST) -m "not exhaustive" $(ARGS)
+
+test-all: setup
 	$(PYTEST) $(ARGS)
 
 test-fast: $(VENV)/.has-kernels

@@ -99,6 +99,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "slow: starts a JVM or takes long; 'make test-fast' omits it")
+    config.addinivalue_line("markers", "exhaustive: repeats what other tests cover; 'make test' omits it")
     # Shells start background commands with SIGINT ignored, and the processes that tests interrupt would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -122,6 +123,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def _is_slow(item: pytest.Item) -> bool:
+    if item.get_closest_marker("exhaustive"):
+        return True
     if item.nodeid.startswith(SLOW) or JVM_FIXTURES.intersection(getattr(item, "fixturenames", ())):
         return True
     # The contract tests are fast only for the default engine, whose kernels the set-up has compiled.
