@@ -1,6 +1,6 @@
-"""Lists what a release offers, one item per line, using only the import paths of release e1fd72c.
+"""Lists what a release offers, one item per line, using only the import paths that the release has.
 
-``e1fd72c.txt`` is the output of ``PYTHONPATH=. python path/to/surface.py`` in a checkout of that commit.
+``COMMIT.txt`` is the output of ``PYTHONPATH=src:. python path/to/surface.py`` in a checkout of that commit.
 """
 
 import ast
@@ -11,7 +11,10 @@ import urllib.request
 from importlib import import_module
 from pathlib import Path
 
-KERNEL_INTERNALS = re.compile(r"index\.(block\b(?!\.engine$)|compiling|prepared)")
+KERNEL_INTERNALS = re.compile(
+    r"index\.(block\b(?!\.engine$)|compiling|prepared)|tocsin\.index\.(block|jit|decoding|text)\b"
+)
+PACKAGES = ("schemas", "index", "stream")
 
 
 def parameters(value):
@@ -45,10 +48,19 @@ def resolve(module, name):
     return value
 
 
+def modules():
+    """Yield the name and file of each module in the working directory's checkout."""
+    files = sorted(file for package in PACKAGES for file in Path(package).rglob("*.py"))
+    top = Path("src/tocsin")
+    for file in [*sorted(top.glob("*.py")), *files]:
+        parts = ("tocsin", file.stem) if file.parent == top else ("tocsin",) * top.exists() + file.with_suffix("").parts
+        if file.stem != "__main__":
+            yield ".".join(parts).removesuffix(".__init__"), file
+
+
 def python_names():
     """Every public function, class, method and constant in the working directory's packages, but no kernels."""
-    for file in sorted(file for package in ("schemas", "index", "stream") for file in Path(package).rglob("*.py")):
-        module = ".".join(file.with_suffix("").parts).removesuffix(".__init__")
+    for module, file in modules():
         if not KERNEL_INTERNALS.match(module):
             names = {*defined_names(ast.parse(file.read_text()).body), *getattr(import_module(module), "__all__", ())}
             for name in sorted(name for name in names if not re.search(r"(^|\.)_", name)):
@@ -96,6 +108,26 @@ def routes_and_metrics():
         yield f"metric {name} {kind}"
 
 
+def api_routes():
+    """The server's operations with their parameters and status codes, and the fields of its messages."""
+    from tocsin.stream.config.settings import load_settings
+    from tocsin.stream.server.access import Access
+    from tocsin.stream.server.server import Server
+
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with Server(load_settings(None, ["kafka.bootstrap_servers=127.0.0.1:1"], {}), Access(port=0)) as server:
+        api = json.load(opener.open(f"{server.url.rstrip('/')}/openapi.json"))
+    for path, operations in api["paths"].items():
+        for method, operation in operations.items():
+            details = [*operation["responses"], *(f"{p['in']}:{p['name']}" for p in operation.get("parameters", ()))]
+            yield from (f"api {method.upper()} {path} {detail}" for detail in details)
+    for name, schema in api["components"]["schemas"].items():
+        yield from (f"api {name}.{field}" for field in schema.get("properties", ()))
+
+
 if __name__ == "__main__":
-    reasons = [line for line in reason_codes(Path("schemas/README.md")) if not line.endswith((".py", ".avsc", ".lark"))]
-    print(*flags(), *settings(), *routes_and_metrics(), *reasons, *python_names(), sep="\n")
+    has_server = Path("stream/server").exists()
+    page = Path("docs/records.md" if has_server else "schemas/README.md")
+    reasons = [line for line in reason_codes(page) if not line.endswith((".py", ".avsc", ".lark"))]
+    routes = [*routes_and_metrics(), *(api_routes() if has_server else ())]
+    print(*flags(), *settings(), *routes, *reasons, *python_names(), sep="\n")

@@ -1,4 +1,4 @@
-"""Everything that release e1fd72c offered is still there: names, arguments, flags, settings, routes and codes."""
+"""Everything that a release offered is still there: names, arguments, flags, settings, routes and codes."""
 
 import subprocess
 import sys
@@ -12,10 +12,10 @@ from tocsin._compat.finder import MODULES, PACKAGES
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
-RELEASED = (HERE / "e1fd72c.txt").read_text().splitlines()
+RELEASED = [line for commit in ("e1fd72c", "bb0707c") for line in (HERE / f"{commit}.txt").read_text().splitlines()]
 
 NEW_DEFAULTS = {"setting job.max_events_per_batch 20000": "setting job.max_events_per_batch None"}
-"""Defaults that docs/compatibility.md lists as changed. The old value is still accepted, with its old meaning."""
+"""Defaults that CHANGELOG.md lists as changed. The old value is still accepted, with its old meaning."""
 
 
 def released(*kinds):
@@ -56,9 +56,10 @@ def test_an_old_path_and_its_new_path_are_the_same_module():
         (("command ", "flag ", "argument "), surface.flags),
         (("setting ",), surface.settings),
         (("route ", "metric "), surface.routes_and_metrics),
+        (("api ",), surface.api_routes),
         (("reason ",), lambda: surface.reason_codes(ROOT / "docs" / "records.md")),
     ],
-    ids=["flags", "settings", "routes and metrics", "reason codes"],
+    ids=["flags", "settings", "routes and metrics", "HTTP API", "reason codes"],
 )
 def test_the_released_interface_is_still_offered(kinds, present):
     assert {NEW_DEFAULTS.get(line, line) for line in released(*kinds)} - set(present()) == set()
