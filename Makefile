@@ -53,7 +53,7 @@ test: setup
 	$(PYTEST) -m "not exhaustive" $(ARGS)
 
 test-all: setup
-	$(PYTEST) $(ARGS)
+	$(PYTEST) -o faulthandler_timeout=1800 $(ARGS)
 
 test-fast: $(VENV)/.has-kernels
 	$(PYTEST) --fast $(ARGS)
