@@ -25,7 +25,7 @@ def serve(
     ] = None,
     allow_host: Annotated[
         list[str] | None,
-        typer.Option(metavar="NAME", help="A host name under which clients reach the server. Repeatable."),
+        typer.Option(metavar="NAME[:PORT]", help="A host name under which clients reach the server. Repeatable."),
     ] = None,
     config: ConfigOption = None,
     overrides: SetOption = None,

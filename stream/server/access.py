@@ -16,6 +16,7 @@ DEFAULT_PORT = 8470
 TOKEN_VARIABLE = "TOCSIN_TOKEN"
 MIN_TOKEN_LENGTH = 16
 
+_DEFAULT_PORTS = {"http": ":80", "https": ":443"}
 _NAME = r"[a-z0-9._-]+"
 _AUTHORITY = re.compile(rf"(?:\[([0-9a-f:.]+)\]|({_NAME}))(?::[0-9]{{1,5}})?")
 
@@ -38,7 +39,8 @@ class Access:
     token
         The bearer token that API requests must carry, or None.
     names
-        Further host names under which clients reach the server, for example through a proxy.
+        Further host names under which clients reach the server, for example through a proxy, each with an
+        optional port.
 
     Raises
     ------
@@ -61,8 +63,8 @@ class Access:
                 f"the token must have at least {MIN_TOKEN_LENGTH} ASCII characters, without spaces; {remedy}"
             )
         for name in self.names:
-            if not re.fullmatch(_NAME, name.lower()):
-                raise TocsinError(f"{name!r} is not a host name; give --allow-host a name without a scheme or a port")
+            if _host_name(name) is None:
+                raise TocsinError(f"{name!r} is not a host name; give --allow-host NAME or NAME:PORT, without a scheme")
 
     def bind(self) -> socket.socket:
         """Return a socket that listens at the address, or raise `TocsinError`."""
@@ -90,11 +92,17 @@ class Access:
         is_own = _is_loopback(name) or name == self.host.lower() or self._is_listed(name)
         return is_own or (not _is_loopback(self.host) and _address(name) is not None)
 
-    def allows_origin(self, origin: str, host: str) -> bool:
-        """Return whether an Origin header is that of the console, as opposed to another site or another local port."""
+    def allows_origin(self, origin: str, host: str, is_same_origin: bool = False) -> bool:
+        """Return whether an Origin header is that of the console, as opposed to another site or another local port.
+
+        ``is_same_origin`` is whether the browser states that the page has the origin that it sent the request to.
+        """
         scheme, _, authority = origin.lower().partition("://")
-        # A proxy may replace the Host header with the server's own address.
-        return scheme in ("http", "https") and (authority == host.lower() or self._is_listed(authority))
+        if scheme not in _DEFAULT_PORTS:
+            return False
+        # A proxy may replace the Host header with the server's own address, or remove its port.
+        own = {name.lower().removesuffix(_DEFAULT_PORTS[scheme]) for name in (host, *self.names)}
+        return authority in own or (is_same_origin and self._is_listed(_host_name(authority) or ""))
 
     def allows_credentials(self, authorization: str) -> bool:
         """Return whether an Authorization header carries the token, if there is one."""
@@ -104,7 +112,7 @@ class Access:
         )
 
     def _is_listed(self, name: str) -> bool:
-        return name in map(str.lower, self.names)
+        return name in map(_host_name, self.names)
 
 
 def _host_name(authority: str) -> str | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from http import HTTPStatus
 from importlib.metadata import version
 from pathlib import Path
@@ -20,7 +21,8 @@ from tocsin.stream.server import job_routes, matching_routes, subscription_route
 from tocsin.stream.server.access import Access
 from tocsin.stream.server.backend import Backend
 from tocsin.stream.server.guard import Guard
-from tocsin.stream.server.wire import SCHEMAS, RequestError, invalid_response
+from tocsin.stream.server.request_rules import RULES
+from tocsin.stream.server.wire import SCHEMAS, RequestError, invalid_response, json_response
 
 CONSOLE = Path(__file__).with_name("console")
 
@@ -44,15 +46,23 @@ def create_app(backend: Backend, access: Access) -> ASGIApp:
         redoc_url=None,
         redirect_slashes=False,
         generate_unique_id_function=lambda route: route.name,
+        dependencies=[RULES],
     )
     app.state.backend = backend
+    app.state.running = Counter()
     for routes in (subscription_routes, matching_routes, job_routes):
         app.include_router(routes.router, prefix="/api")
     app.add_route("/", lambda _: FileResponse(CONSOLE / "index.html"), include_in_schema=False)
+    app.add_route("/healthz", _report_health, include_in_schema=False)
     app.mount("/console", StaticFiles(directory=CONSOLE))
     for kind in (RequestError, TocsinError, RequestValidationError, HTTPException, Exception):
         app.add_exception_handler(kind, _error_response)
     return Guard(app, access, backend.settings.limits.record_bytes + ENVELOPE_BYTES)
+
+
+async def _report_health(request: Request) -> Response:
+    """Tell that the server responds. Restarting it would not repair the job or the brokers, so they do not count."""
+    return json_response({"alive": True})
 
 
 async def _error_response(request: Request, error: Exception) -> Response:

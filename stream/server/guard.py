@@ -60,11 +60,15 @@ class Guard:
             message = f"this server does not answer to the host {host!r:.80}; use its address, or add --allow-host"
             raise RequestError(HTTPStatus.FORBIDDEN, "request.host", message)
         # The console's files and the API's description hold no data, and a browser cannot send a token for them.
-        is_public = path in ("/", "/openapi.json") or path.startswith("/console/")
+        is_public = path in ("/", "/healthz", "/openapi.json") or path.startswith("/console/")
         # Browsers send no Origin for an image or a link, but they do tell where the request came from.
-        is_embedded = not is_public and headers.get("sec-fetch-site") in ("cross-site", "same-site")
-        if is_embedded or (origin is not None and not self._access.allows_origin(origin, host)):
-            message = "requests from other web sites are not allowed; use the console, or call the API from a server"
+        site = headers.get("sec-fetch-site")
+        is_embedded = not is_public and site in ("cross-site", "same-site")
+        if is_embedded or (origin is not None and not self._access.allows_origin(origin, host, site == "same-origin")):
+            message = (
+                "requests from other web sites are not allowed; use the console, or call the API from a server. If the "
+                "console is behind a proxy, add --allow-host with the proxy's name and port"
+            )
             raise RequestError(HTTPStatus.FORBIDDEN, "request.origin", message)
         if not is_public and not self._access.allows_credentials(headers.get("authorization", "")):
             message = "the token is missing or wrong; send the header 'Authorization: Bearer TOKEN'"

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import threading
+import time
+from contextlib import suppress
 from types import TracebackType
 from typing import Self
 
@@ -11,6 +13,7 @@ import uvicorn
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.common import deadline
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.server.access import Access
 from tocsin.stream.server.app import create_app
@@ -19,14 +22,55 @@ from tocsin.stream.server.backend import Backend
 MAX_CONNECTIONS = 512
 STOP_SECONDS = 3
 
+HEADER_SECONDS = 10.0
+"""A connection is closed if the headers of its next request take longer than this."""
+
 STALL_SECONDS = 30.0
 """A client that does not empty its connection's write buffer within this time is disconnected."""
 
 
 class _Protocol(H11Protocol):
-    """Disconnects stalled readers. Ending their response is not enough, as a close waits for the buffer to drain."""
+    """Disconnects clients that send no request, and readers that stall.
+
+    Uvicorn waits indefinitely for a request's headers, and for the write buffer of a closed connection to drain.
+    """
 
     _abort: asyncio.TimerHandle | None = None
+    _expiry: asyncio.TimerHandle | None = None
+    _idle_since = 0.0
+
+    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
+        super().connection_made(transport)
+        self._await_request()
+        if len(self.connections) > MAX_CONNECTIONS:  # make room, or silent clients could lock out all others
+            idle = (other for other in self.connections if isinstance(other, _Protocol) and other._is_idle())
+            oldest = min(idle, key=lambda other: other._idle_since)
+            self.connections.discard(oldest)
+            oldest.transport.abort()
+
+    def on_response_complete(self) -> None:
+        self._await_request()
+        super().on_response_complete()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        super().connection_lost(exc)
+        for timer in (self._abort, self._expiry):
+            if timer is not None:
+                timer.cancel()
+
+    def _is_idle(self) -> bool:
+        return self.cycle is None or self.cycle.response_complete
+
+    def _await_request(self) -> None:
+        if self._expiry is not None:
+            self._expiry.cancel()
+        self._idle_since = time.monotonic()
+        self._expiry = self.loop.call_later(HEADER_SECONDS, self._close_if_idle)
+
+    def _close_if_idle(self) -> None:
+        if self._is_idle():
+            self.transport.close()
+            self._expiry = self.loop.call_later(STALL_SECONDS, self.transport.abort)
 
     def pause_writing(self) -> None:
         super().pause_writing()
@@ -63,7 +107,6 @@ class Server:
             access_log=False,
             proxy_headers=False,
             server_header=False,
-            limit_concurrency=MAX_CONNECTIONS,
             timeout_graceful_shutdown=STOP_SECONDS,
         )
         self._server = uvicorn.Server(config)
@@ -87,4 +130,5 @@ class Server:
         self._server.should_exit = True
         self._backend.feed.close()
         self._thread.join(STOP_SECONDS + 1)
-        self._backend.client.close()
+        with suppress(TocsinError), deadline.within(1):  # an abandoned request may still be using the client
+            self._backend.client.close()

@@ -15,6 +15,7 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.results import Receipt
 from tocsin.stream.counts.store import match_counts
 from tocsin.stream.server.backend import Backend, BackendParameter
+from tocsin.stream.server.request_rules import TIMEOUT
 from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, json_response
 
 
@@ -24,16 +25,25 @@ class _IdConvertor(PathConvertor):
 
 register_url_convertor("id", _IdConvertor())
 
-router = APIRouter(prefix="/subscriptions", tags=["subscriptions"])
+router = APIRouter(tags=["subscriptions"])
 
 Wait = Annotated[bool, Query(description="Respond only when the job has applied the change.")]
-Timeout = Annotated[float, Query(gt=0, le=120, description="How many seconds to wait for the job.")]
+Timeout = Annotated[float, TIMEOUT]
+
+_fields_decoder = msgspec.json.Decoder(dict[str, msgspec.Raw])
 
 
 class SubscriptionRecord(SubscriptionFields, kw_only=True):
     """A subscription as on the subscriptions topic, with one of filter, expression, event_pattern and bool_query."""
 
     expression: dict[str, Any] | None = None
+
+
+class SubscriptionUpdate(SubscriptionRecord, kw_only=True):
+    """A subscription record, or a subscription as the API returns it. ``activity`` is ignored."""
+
+    id: str | None = None
+    activity: Any = None
 
 
 class Activity(msgspec.Struct):
@@ -56,7 +66,7 @@ class SubscriptionPage(msgspec.Struct):
     next: str | None
 
 
-@router.get("", **SCHEMAS.route(SubscriptionPage))
+@router.get("/subscriptions", **SCHEMAS.route(SubscriptionPage))
 def list_subscriptions(
     backend: BackendParameter,
     after: Annotated[str | None, Query(description="Start after this id.")] = None,
@@ -67,26 +77,32 @@ def list_subscriptions(
     if not all("=" in pair for pair in label):
         raise ValidationError("request.invalid", "a label has no value; write it as NAME=VALUE", "label")
     labels = dict(pair.split("=", 1) for pair in label)
+    if len(labels) < len(set(label)):
+        raise ValidationError("request.invalid", "a label is given with two values; give each label once", "label")
     found = backend.client.subscriptions(after=after, limit=limit + 1, labels=labels)
     last = found[limit - 1].id if len(found) > limit else None
     return json_response(SubscriptionPage(_with_activity(backend, found[:limit]), last))
 
 
-@router.get("/{id:id}", **SCHEMAS.route(AcceptedSubscription))
+# Browsers resolve the ids "." and ".." in a path, even percent-encoded. So each route also takes the id in the query.
+@router.get("/subscription", name="get_subscription_by_query", **SCHEMAS.route(AcceptedSubscription))
+@router.get("/subscriptions/{id:id}", **SCHEMAS.route(AcceptedSubscription))
 def get_subscription(backend: BackendParameter, id: str) -> Response:
     """Return one subscription."""
     return json_response(_with_activity(backend, [require_subscription(backend, id)])[0])
 
 
-@router.put("/{id:id}", **SCHEMAS.route(Receipt, SubscriptionRecord))
+@router.put("/subscription", name="put_subscription_by_query", **SCHEMAS.route(Receipt, SubscriptionUpdate))
+@router.put("/subscriptions/{id:id}", **SCHEMAS.route(Receipt, SubscriptionUpdate))
 def put_subscription(
     backend: BackendParameter, id: str, body: Body, wait: Wait = True, timeout: Timeout = 30
 ) -> Response:
     """Add a subscription, or replace the one with this id. Returns the record's position in the topic."""
-    return json_response(backend.client.subscribe(id, body, wait=wait, timeout=timeout))
+    return json_response(backend.client.subscribe(id, _record_of(id, body), wait=wait, timeout=timeout))
 
 
-@router.delete("/{id:id}", **SCHEMAS.route(Receipt))
+@router.delete("/subscription", name="delete_subscription_by_query", **SCHEMAS.route(Receipt))
+@router.delete("/subscriptions/{id:id}", **SCHEMAS.route(Receipt))
 def delete_subscription(backend: BackendParameter, id: str, wait: Wait = True, timeout: Timeout = 30) -> Response:
     """Remove a subscription. An unknown id is not an error. Returns the tombstone's position in the topic."""
     return json_response(backend.client.unsubscribe(id, wait=wait, timeout=timeout))
@@ -99,6 +115,20 @@ def require_subscription(backend: Backend, id_: str) -> Subscription:
         message = f"there is no subscription {id_!r:.80}; it was removed, was rejected, or is not indexed yet"
         raise RequestError(HTTPStatus.NOT_FOUND, "not_found", message)
     return found
+
+
+def _record_of(id_: str, body: bytes) -> bytes:
+    """Remove the fields that a lookup adds to a subscription record."""
+    try:
+        fields = _fields_decoder.decode(body)
+        given = msgspec.json.decode(fields.get("id", b"null"))
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return body  # the subscription's decoder explains what is wrong
+    if given not in (None, id_):
+        message = f"the body has the id {given!r:.80}, but the URL has {id_!r:.80}; remove it from the body"
+        raise ValidationError("request.invalid", message, "$.id")
+    record = {name: value for name, value in fields.items() if name not in ("id", "activity")}
+    return body if len(record) == len(fields) else msgspec.json.encode(record)
 
 
 def _with_activity(backend: Backend, subscriptions: list[Subscription]) -> list[AcceptedSubscription]:

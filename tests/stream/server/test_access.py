@@ -57,8 +57,19 @@ def test_a_listed_name_is_an_origin_behind_a_proxy_that_replaces_the_host():
     access = Access(token=TOKEN, names=("alerts.example",))
     assert access.allows_origin("https://alerts.example", "127.0.0.1:8470")
     assert not access.allows_origin("https://alerts.example:8443", "127.0.0.1:8470")
-    with pytest.raises(TocsinError, match="without a scheme or a port"):
+    with pytest.raises(TocsinError, match="without a scheme"):
         Access(token=TOKEN, names=("https://alerts.example",))
+
+
+def test_a_proxy_can_have_any_port():
+    listed, unlisted = (Access(token=TOKEN, names=(name,)) for name in ("alerts.example:8443", "alerts.example"))
+    for host in ("127.0.0.1:8470", "alerts.example", "alerts.example:8443"):
+        assert listed.allows_host(host)
+        assert listed.allows_origin("https://alerts.example:8443", host)
+        assert not listed.allows_origin("https://alerts.example:9443", host)
+        assert unlisted.allows_origin("https://alerts.example:8443", host, is_same_origin=True)
+        assert not unlisted.allows_origin("https://other.example:8443", host, is_same_origin=True)
+    assert Access(token=TOKEN, names=("alerts.example:443",)).allows_origin("https://alerts.example", "localhost")
 
 
 def test_a_missing_extra_is_named(monkeypatch):

@@ -8,7 +8,9 @@ import re
 import signal
 import socket
 import subprocess
-from contextlib import closing
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
 
 import pytest
 
@@ -16,8 +18,9 @@ from tests.support.stream.console import TOCSIN, in_process
 from tests.support.stream.index_commands import EVENT
 from tests.support.stream.served import PATIENCE, TOKEN, Api, served
 from tocsin.stream.config.settings import load_settings
-from tocsin.stream.server import guard
+from tocsin.stream.server import guard, request_rules, server
 from tocsin.stream.server.app import CONSOLE, ENVELOPE_BYTES
+from tocsin.stream.server.backend import Backend
 
 RECORD_BYTES = 1000
 LIMIT = RECORD_BYTES + ENVELOPE_BYTES
@@ -73,6 +76,14 @@ def test_match_without_an_index_is_unavailable(overrides, tmp_path):
         ("POST", "/api/preview", "", (422, "subscription.empty")),
         ("PUT", "/api/subscriptions/a", {"filter": "a >"}, (422, "filter.syntax")),
         ("GET", "/api/subscriptions?label=desk", None, (422, "request.invalid")),
+        ("GET", "/api/subscriptions?label=a=1&label=a=2", None, (422, "request.invalid")),
+        ("GET", "/api/subscriptions/%FF", None, (422, "request.invalid")),
+        ("DELETE", "/api/subscription?id=%FE", None, (422, "request.invalid")),
+        ("DELETE", "/api/subscription?id=a&id=b", None, (422, "request.invalid")),
+        ("DELETE", "/api/subscription", None, (422, "request.invalid")),
+        ("PUT", "/api/subscription?id=..", {"id": "..", "activity": None, "filter": "a >"}, (422, "filter.syntax")),
+        ("PUT", "/api/subscriptions/a", {"id": "b", "filter": "a = 1"}, (422, "request.invalid")),
+        ("GET", "/api/status?timeout=121", None, (422, "request.invalid")),
         ("GET", "/api/notifications?rate=nan", None, (422, "request.invalid")),
         ("GET", "/api/match", None, (405, "request.route")),
         ("GET", "/console/../app.py", None, (404, "request.route")),
@@ -82,6 +93,48 @@ def test_match_without_an_index_is_unavailable(overrides, tmp_path):
 )
 def test_bad_input_gets_a_reason_code(api, method, path, body, error):
     assert api(method, path, body).error == error
+
+
+def test_every_route_rejects_unknown_parameters(api, routes):
+    for method, path in routes:
+        reply = api(method, f"{path}?lable=a")
+        assert (reply.error, reply.body["path"]) == ((422, "request.invalid"), "lable")
+    assert api("GET", "/api/subscriptions?lable=a").body["message"].endswith("after, limit, label, timeout")
+
+
+def test_a_route_that_hangs_is_abandoned_and_leaves_room_for_others(api, monkeypatch):
+    entered, released = threading.Semaphore(0), threading.Event()
+    monkeypatch.setattr(Backend, "matcher", lambda _: (entered.release(), released.wait(PATIENCE), 1 / 0))
+    monkeypatch.setattr(request_rules, "GRACE_SECONDS", 0)
+    assert "did not finish within 1 s" in api("POST", "/api/match?timeout=1", EVENT).body["message"]
+    monkeypatch.setattr(request_rules, "MAX_REQUESTS", 50)
+    with ThreadPoolExecutor(50) as pool:
+        try:
+            for _ in range(50):
+                pool.submit(api, "POST", "/api/match?timeout=120", EVENT)
+            assert all(entered.acquire(timeout=PATIENCE) for _ in range(51))
+            assert api("POST", "/api/match", EVENT).error == (429, "request.limit")
+            assert (api("GET", "/").status, api("GET", "/healthz").status) == (200, 200)
+        finally:
+            released.set()
+    assert api("POST", "/api/preview", "").status == 422
+
+
+def test_silent_connections_make_room_for_a_request(api, monkeypatch):
+    monkeypatch.setattr(server, "MAX_CONNECTIONS", 8)
+    monkeypatch.setattr(server, "HEADER_SECONDS", 2 * PATIENCE)
+    with ExitStack() as stack:
+        silent = [stack.enter_context(socket.create_connection(("127.0.0.1", api.port), PATIENCE)) for _ in range(20)]
+        assert api("GET", "/healthz").status == 200
+        assert silent[0].recv(1) == b""
+
+
+@pytest.mark.parametrize("sent", [b"", b"GET / HT", b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\nGET / HT"])
+def test_a_connection_without_a_complete_request_is_closed(api, monkeypatch, sent):
+    monkeypatch.setattr(server, "HEADER_SECONDS", 0.2)
+    with socket.create_connection(("127.0.0.1", api.port), PATIENCE) as connection, connection.makefile("rb") as reply:
+        connection.sendall(sent)
+        assert reply.read().count(b"200 OK") <= sent.count(b"Host")
 
 
 def test_a_filter_error_has_its_position(api):
@@ -107,7 +160,7 @@ def test_every_route_requires_the_token(overrides, routes):
                 assert api(method, path, Authorization=wrong).error == (401, "request.token")
         assert api("POST", "/console/../api/match", EVENT).error == (405, "request.route")
         assert api("POST", "/api/match", EVENT, Authorization=f"Bearer {TOKEN}").status == 200
-        assert api("GET", "/").status == 200
+        assert (api("GET", "/").status, api("GET", "/healthz").body) == (200, {"alive": True})
 
 
 def test_the_size_of_a_request_is_limited(api):
@@ -134,7 +187,7 @@ def test_the_console_loads_nothing_from_elsewhere_and_cannot_parse_markup(api):
 
 def test_the_description_covers_every_route_and_resolves_its_references(api, routes):
     document = api("GET", "/openapi.json").body
-    assert len(routes) == 10
+    assert len(routes) == 13
     assert set(re.findall(r"#/components/schemas/(\w+)", json.dumps(document))) == set(
         document["components"]["schemas"]
     )
