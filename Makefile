@@ -4,7 +4,7 @@
 #   make test           test every behaviour, in two processes; the tests of the console need Chromium
 #   make test-all       also run the exhaustive repetitions: all engines, bounds checks, benchmark scripts
 #   make test-fast      run the quick tests, which need no Java
-#   make upgrade-test   kill a job of the last release mid-batch and resume it on the present code
+#   make upgrade-test   kill a job of each earlier release mid-batch and resume it on the present code
 #   make check          check formatting, lint, types and import layers
 #   make bench          run the end-to-end benchmark
 #   make papers         reproduce the figures of the papers with Tocsin's engines (FULL=1 for the original sizes)
@@ -130,5 +130,5 @@ lock:
 	@rm -rf build/lock
 
 clean:
-	rm -rf $(VENV) build dist src/tocsin.egg-info .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis
+	rm -rf $(VENV) build dist src/tocsin.egg-info skinny/build skinny/*.egg-info .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis
 	find src schemas index stream tests benchmarks -name __pycache__ -prune -exec rm -rf {} +

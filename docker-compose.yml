@@ -35,7 +35,7 @@ services:
     build:
       context: .
       dockerfile: deploy/Dockerfile
-    image: tocsin:0.1.0
+    image: tocsin:0.2.0
     command: ["--config", "/etc/tocsin.toml", "topics"]
     volumes:
       - ./deploy/tocsin.toml:/etc/tocsin.toml:ro
@@ -44,7 +44,7 @@ services:
         condition: service_healthy
 
   job:
-    image: tocsin:0.1.0
+    image: tocsin:0.2.0
     pull_policy: never
     command: ["--config", "/etc/tocsin.toml", "run"]
     volumes:

@@ -18,6 +18,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.config.log_files import output_file
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.jvm.archived_classes import archive_file
+from tocsin.stream.spark.environment import require_spark
 from tocsin.stream.spark.heartbeat import beat, beat_batches
 from tocsin.stream.spark.session import spark_session
 
@@ -36,6 +37,7 @@ def make_archive(file: Path) -> None:
     TocsinError
         The folder is not writable, Spark fails to start, or the JVM wrote no archive.
     """
+    require_spark()
     from pyspark import SparkContext
 
     try:

@@ -8,6 +8,7 @@ from typing import Annotated
 
 import typer
 
+from tocsin._distribution import VERSION
 from tocsin.stream.commands.admin.explain import explain
 from tocsin.stream.commands.admin.index_compact import index_compact
 from tocsin.stream.commands.admin.index_export import index_export
@@ -48,9 +49,7 @@ app = typer.Typer(
 
 def _print_version(wanted: bool) -> None:
     if wanted:
-        from importlib.metadata import version
-
-        typer.echo(f"tocsin {version('tocsin')}")
+        typer.echo(f"tocsin {VERSION}")
         raise typer.Exit
 
 

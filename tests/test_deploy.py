@@ -14,6 +14,7 @@ import pytest
 import typer.main
 import yaml
 
+from tocsin._distribution import VERSION
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.stream.command_table import app
 from tocsin.stream.config.settings import load_settings
@@ -42,6 +43,11 @@ def test_the_compose_file_has_a_broker_a_one_shot_for_the_topics_and_the_job() -
 @pytest.mark.parametrize("service", SERVICES)
 def test_each_image_is_pinned_by_a_full_version(service: str) -> None:
     assert PINNED.fullmatch(COMPOSE["services"][service]["image"])
+
+
+def test_the_image_is_tagged_with_the_release() -> None:
+    for name in ("docker-compose.yml", "deploy/Dockerfile", "deploy/kubernetes/statefulset.yaml"):
+        assert set(re.findall(r"\btocsin:(\d[\d.]*)", (ROOT / name).read_text())) == {VERSION}, name
 
 
 def test_the_image_is_built_on_a_pinned_one() -> None:

@@ -16,6 +16,8 @@ ROOT = Path(__file__).parents[2]
 BASELINE = "e1fd72c"
 """The release that the benchmarks compare with."""
 
+SOURCE_FOLDERS = ("schemas", "index", "stream", "src")
+
 SHARED_SETTINGS = (
     "kafka.bootstrap_servers",
     *(f"job.{name}" for name in ("name", "master", "top", "max_events_per_batch")),
@@ -25,15 +27,16 @@ SHARED_SETTINGS = (
 
 
 def check_out(commit: str) -> Path:
-    """Return a folder with the source of a release and its compiled kernels. It is kept in ``build/``."""
+    """Return the import folder of a release, with its kernels compiled. It is kept in ``build/``."""
     folder = ROOT / "build" / "releases" / commit
-    git = subprocess.run(
-        ["git", "archive", commit, "schemas", "index", "stream"], cwd=ROOT, capture_output=True, check=False
-    )
+    git = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if git.returncode:
         raise TocsinError(f"commit {commit} is missing; in a shallow clone run: git fetch --unshallow")
     with tarfile.open(fileobj=io.BytesIO(git.stdout)) as archive:
-        archive.extractall(folder, filter="data")
+        sources = [member for member in archive if member.name.partition("/")[0] in SOURCE_FOLDERS]
+        archive.extractall(folder, sources, filter="data")
+    if (folder / "src").exists():
+        folder /= "src"
     subprocess.run([sys.executable, "-m", "stream.warm_up"], cwd=folder, check=True)
     return folder
 

@@ -31,7 +31,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: job
-          image: tocsin:0.1.0
+          image: tocsin:0.2.0
           args: [run]
           env:
             # A variable, so that "kubectl exec tocsin-0 -- tocsin status" finds the settings too.

@@ -32,5 +32,7 @@ def demo(
     differ. No process is left running, even after Ctrl-C, and no files are left unless --keep is given.
     """
     from tocsin.stream.demo import run_demo
+    from tocsin.stream.spark.environment import require_spark
 
+    require_spark()
     raise typer.Exit(run_demo(events, subscriptions, seed, keep, Access(port=port) if serve else None))

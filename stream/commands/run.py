@@ -40,12 +40,13 @@ def run(
     settings = load(context, config, overrides, named)
     from tocsin.stream.config.log_format import report_error
     from tocsin.stream.driver import job
-    from tocsin.stream.spark.environment import is_submitted
+    from tocsin.stream.spark.environment import is_submitted, require_spark
     from tocsin.stream.spark.submitted import attach
 
     if master is not None and is_submitted():
         raise UsageError("spark-submit selects the master; put --master before the application file")
     try:
+        require_spark()
         code = job.run(attach(settings) if is_submitted() else settings)
     except TocsinError as error:
         report_error(settings.job.log_format, error)

@@ -6,10 +6,10 @@ import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from tocsin._distribution import VERSION
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.commit.progress import Stopping
@@ -74,7 +74,7 @@ class Job:
         self._checkpoint = Path(settings.job.checkpoint_dir).absolute()
         self._place = IndexLocation.of(settings.job.index_dir, self._checkpoint)
         self._instruments = Instruments(settings.job.name)
-        self._state = JobState(settings.job.name, version("tocsin"), self._instruments, settings.metrics.stall_seconds)
+        self._state = JobState(settings.job.name, VERSION, self._instruments, settings.metrics.stall_seconds)
         self._metrics = Metrics(self._instruments)
         self._reporter = Reporter(
             settings.job.metrics_interval_seconds, settings.job.metrics_file, settings.job.log_format

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from importlib.metadata import version
 from typing import Final
 
 import numpy as np
@@ -17,6 +16,7 @@ from prometheus_client import (
     disable_created_metrics,
 )
 
+from tocsin._distribution import VERSION
 from tocsin.index.indexing.merge_policy import LEVEL_ZERO
 from tocsin.index.segments.manifest import Manifest
 from tocsin.stream.commit.output import CommitResult
@@ -55,7 +55,7 @@ class Instruments:
         self.registry = registry = CollectorRegistry()
         ProcessCollector(registry=registry)
         Info("tocsin_build", "Version of Tocsin and name of the job.", registry=registry).info(
-            {"version": version("tocsin"), "job_name": name}
+            {"version": VERSION, "job_name": name}
         )
         self._ready = Gauge(
             "tocsin_ready",

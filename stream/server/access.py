@@ -9,6 +9,7 @@ import socket
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
+from tocsin._distribution import install_command
 from tocsin.schemas.errors import TocsinError
 
 DEFAULT_HOST = "127.0.0.1"
@@ -25,7 +26,7 @@ def require_extra() -> None:
     """Fail unless the packages that the server needs are installed."""
     for package in ("fastapi", "uvicorn"):
         if importlib.util.find_spec(package) is None:
-            raise TocsinError(f"the server needs the package {package}; install it with: pip install 'tocsin[serve]'")
+            raise TocsinError(f"the server needs the package {package}; install it with: {install_command('serve')}")
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from http import HTTPStatus
-from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +14,7 @@ from fastapi.staticfiles import StaticFiles
 from starlette.exceptions import HTTPException
 from starlette.types import ASGIApp
 
+from tocsin._distribution import VERSION
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.results import WaitTimeout
 from tocsin.stream.server import job_routes, matching_routes, subscription_routes
@@ -41,7 +41,7 @@ def create_app(backend: Backend, access: Access) -> ASGIApp:
     app = _Application(
         title="Tocsin",
         summary="Manage subscriptions, match events and follow notifications.",
-        version=version("tocsin"),
+        version=VERSION,
         docs_url=None,  # FastAPI's documentation pages load scripts from a CDN
         redoc_url=None,
         redirect_slashes=False,

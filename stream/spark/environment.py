@@ -10,6 +10,7 @@ from importlib.metadata import distribution, version
 from importlib.util import find_spec
 from pathlib import Path
 
+from tocsin._distribution import install_command, is_installed
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.jvm.environment import java_environment
 from tocsin.stream.jvm.java import java_home
@@ -56,6 +57,13 @@ def spark_environment(conf: Mapping[str, str]) -> dict[str, str]:
         # PySpark reads only the variable. It is spark-submit that copies the setting there, for scripts that it starts.
         "PYSPARK_PYTHON": conf.get(PYTHON_SETTING) or environment.get("PYSPARK_PYTHON") or sys.executable,
     }
+
+
+def require_spark() -> None:
+    """Fail unless PySpark and pandas, which ``tocsin-skinny`` leaves out, are installed."""
+    for package in ("pyspark", "pandas"):
+        if not is_installed(package):
+            raise TocsinError(f"the job needs the package {package}; install it with: {install_command('spark')}")
 
 
 def check_pyspark() -> None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Literal, ParamSpec, TypeVar
 
 import msgspec
 
+from tocsin._distribution import install_command
 from tocsin.schemas.codecs.avro_schemas import Registry, RegistryUnavailable, reader_of
 from tocsin.schemas.codecs.registry.framing import json_body
 from tocsin.schemas.errors import TocsinError, ValidationError, first_line
@@ -117,7 +118,7 @@ def _binary_decoder(decoding: Decoding) -> Callable[[bytes, int | None, Limits, 
     except ImportError as error:
         raise TocsinError(
             f'events.format "protobuf_registry" needs the protobuf extra ({error}); install it on every host with: '
-            "pip install 'tocsin[protobuf]'"
+            f"{install_command('protobuf')}"
         ) from error
     return ProtobufEventDecoder(registry).decode
 

@@ -1,55 +1,24 @@
 """A wheel installed outside the checkout works next to a user's own ``schemas.py``, ``index.py`` and ``stream/``."""
 
 import shutil
-import subprocess
-import sys
 import sysconfig
-import venv
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.harness import Client, JobUnderTest, Topics
+from tests.support.installation import PACKAGES, ROOT, copy_checkout, install_wheel, run
 
 pytestmark = pytest.mark.slow
-
-ROOT = Path(__file__).parents[2]
-PACKAGES = ("schemas", "index", "stream")
-
-
-def run(*command, cwd):
-    done = subprocess.run(command, cwd=cwd, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
 
 
 @pytest.fixture(scope="module")
 def environment(tmp_path_factory):
     """A virtual environment with a wheel built from the source distribution, and this one's dependencies."""
     folder = tmp_path_factory.mktemp("wheel")
-    for name in (*PACKAGES, "src"):
-        ignored = shutil.ignore_patterns("__pycache__", "*.egg-info")
-        shutil.copytree(ROOT / name, folder / "checkout" / name, symlinks=True, ignore=ignored)
-    for name in ("pyproject.toml", "README.md", "LICENSE"):
-        shutil.copy(ROOT / name, folder / "checkout")
-    run(
-        sys.executable, "-c", "from setuptools import build_meta; build_meta.build_sdist('..')", cwd=folder / "checkout"
-    )
-    pip = (sys.executable, "-m", "pip", "--disable-pip-version-check")
-    run(*pip, "wheel", "--no-deps", "--no-index", "--no-build-isolation", *folder.glob("*.tar.gz"), cwd=folder)
+    site = install_wheel(copy_checkout(folder / "checkout"), folder / "venv")
     shutil.rmtree(folder / "checkout")
-
-    venv.create(folder / "venv", symlinks=True)
-    python = folder / "venv" / "bin" / "python"
-    run(*pip, "--python", python, "install", "--no-deps", "--no-index", *folder.glob("*.whl"), cwd=folder)
-    (site,) = folder.glob("venv/lib/*/site-packages")
     (site / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
-    # The kernel cache is keyed by content, so the checkout's files save a compilation.
-    for cached in (ROOT / "index").rglob("__pycache__/*"):
-        if cached.suffix in (".nbc", ".compiled"):
-            copy = site / "tocsin" / cached.relative_to(ROOT)
-            if copy.parent.is_dir():
-                shutil.copy(cached, copy)
     return folder / "venv"
 
 

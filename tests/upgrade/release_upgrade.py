@@ -14,13 +14,19 @@ from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tocsin.stream.commit import failpoints
 
-RELEASES = ["e1fd72c"]
+RELEASES = ["e1fd72c", "bb0707c"]
+WITHOUT_STATE_TOPIC = {"e1fd72c"}
 JOB = {"top": 10, "max_events_per_batch": 150}
 
 
 @pytest.fixture(scope="module", params=RELEASES)
-def release(request):
-    return check_out(request.param)
+def commit_id(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def release(commit_id):
+    return check_out(commit_id)
 
 
 def start_release(job, release):
@@ -31,9 +37,14 @@ def start_release(job, release):
     job.process.await_ready(PATIENCE)
 
 
+def runs_from(workers, folder):
+    """The folder precedes the installed package on the import path of each worker."""
+    return workers and all(str(folder) in worker.environ()["PYTHONPATH"].split(":") for worker in workers)
+
+
 @pytest.mark.parametrize("commit", ["driver", "tasks"])
 @pytest.mark.parametrize("failpoint", ["events.produced", "events.committed", "subscriptions.published"])
-def test_a_killed_job_of_a_release_resumes_on_the_present_code(release, failpoint, commit, broker, tmp_path):
+def test_a_killed_job_of_a_release_resumes_on_the_present_code(commit_id, release, failpoint, commit, broker, tmp_path):
     rng = random.Random(failpoint)
     filters = {f"s{n}": f"a = {n % 20}^0.{n % 9 + 1} or b > {rng.randrange(80, 100)}" for n in range(300)}
     events = [{"a": rng.randrange(20), "b": rng.randrange(100)} for _ in range(1200)]
@@ -47,7 +58,7 @@ def test_a_killed_job_of_a_release_resumes_on_the_present_code(release, failpoin
         client.unsubscribe(["removed"])
         places = client.publish(events[:300])
         client.await_committed(job.events_group, job.topics.events)
-        assert job.members("-m stream.daemon"), "the workers do not run the release"
+        assert job.members("-m stream.daemon") or runs_from(job.workers(), release), "the workers run other code"
 
         job.arm(failpoint, signal.SIGKILL)
         client.subscribe({"invalid": {"filter": "a ="}, "added": {"filter": "late = true"}})
@@ -69,7 +80,7 @@ def test_a_killed_job_of_a_release_resumes_on_the_present_code(release, failpoin
         assert sorted(letter["tocsin.reason"] for letter in client.letters) == ["event.json", "filter.syntax"]
         log = job.process.log.read_text()
         assert "there is no index" not in log, "the index was rebuilt from the topic"
-        assert "copying the subscriptions of the index to the state" in log
+        assert ("copying the subscriptions of the index to the state" in log) == (commit_id in WITHOUT_STATE_TOPIC)
         assert job.stop() == 0
     finally:
         job.clean_up()
