@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Sequence
 from functools import cached_property
 from itertools import groupby
@@ -18,6 +19,7 @@ from tocsin.index.decoding.scan_state import UNSCANNED, VALUE, Scan
 from tocsin.index.decoding.scanners import JSON_SCANNER
 from tocsin.index.events.event_block import NO_TIME, TIME_ATTRIBUTE, EventBlock
 from tocsin.index.events.lazy import KeyValues, LazySequence, take_items
+from tocsin.index.jit.locks import synchronized
 from tocsin.index.jit.prepared import prepared
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.errors import ValidationError
@@ -29,7 +31,7 @@ MAX_SCANNED_BYTES = 1 << 16
 
 
 class EventDecoder:
-    """Decodes events for one projection. It owns scan buffers, so only one thread may use it at a time.
+    """Decodes events for one projection. Threads may share it.
 
     The methods take the events' times in microseconds since the epoch, and the ``top`` of events without their own.
     """
@@ -39,6 +41,7 @@ class EventDecoder:
         self._max_bytes = min(MAX_SCANNED_BYTES, limits.record_bytes)
         self._starts, self._stops = np.zeros(1, np.int64), np.zeros(1, np.int64)
         self._uses_time = TIME_ATTRIBUTE in projection
+        self._lock = threading.Lock()
 
     def decode_many(
         self, texts: Sequence[bytes], times: Int64s, top: int
@@ -81,6 +84,7 @@ class EventDecoder:
         attributes = {name: values for name, values in event.attributes.items() if name in wanted}
         return msgspec.structs.replace(event, attributes=attributes)
 
+    @synchronized
     def _scan_one(self, text: bytes, time: int, top: int) -> EventBlock | None:
         """Use a scan's entries as the block's terms. Return None if they need weights, conversion or regrouping."""
         if self._buffers is None or not 0 < len(text) <= self._max_bytes:

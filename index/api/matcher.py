@@ -22,6 +22,7 @@ from tocsin.index.contract.engine import SelectiveEngine
 from tocsin.index.decoding.projection import EVERYTHING, projection_of
 from tocsin.index.engines import engine_named
 from tocsin.index.explain.explanation import explain
+from tocsin.index.jit.locks import delay_fork
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath
 from tocsin.schemas import records
@@ -36,7 +37,8 @@ _EVENTS_PER_BLOCK = 2048
 class Matcher:
     """A set of subscriptions that events are matched against, with the same results as the streaming job.
 
-    All methods are thread-safe, and each call is atomic. Calls on one matcher run one at a time.
+    All methods are thread-safe, and each call is atomic. Calls on one matcher run one at a time. A fork waits for the
+    calls in other threads, so the child can use the matcher.
 
     Parameters
     ----------
@@ -86,7 +88,7 @@ class Matcher:
     def refresh(self) -> None:
         """Move a matcher from `open` to the latest version of its index. Other matchers are always up to date."""
         if self._loader is not None:
-            with self._lock:
+            with delay_fork(), self._lock:
                 self._index = self._loader.load()
 
     def save(self, directory: AnyPath) -> None:
@@ -97,7 +99,7 @@ class Matcher:
         TocsinError
             The directory holds a job's index or cannot be written.
         """
-        with self._lock:
+        with delay_fork(), self._lock:
             save_index(self._snapshot(), self._index.engine, directory)
 
     def add(
@@ -137,7 +139,7 @@ class Matcher:
         self._check_writable()
         given = Subscription(id, filter, priority, mode, threshold, not_before, not_after, labels)  # type: ignore[arg-type]
         record = self._validate(given)
-        with self._lock:
+        with delay_fork(), self._lock:
             self._index.put([record])
 
     def add_many(self, subscriptions: Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]]) -> None:
@@ -162,25 +164,26 @@ class Matcher:
             except ValidationError as error:
                 id_ = given.id if isinstance(given, Subscription) else given[0]
                 raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
-        with self._lock:
+        with delay_fork(), self._lock:
             self._index.put(valid)
 
     def remove(self, id: str) -> bool:
         """Remove a subscription and return whether it existed."""
         self._check_writable()
-        with self._lock:
+        with delay_fork(), self._lock:
             return self._index.remove(conversion.check_id_type(id))
 
     def get(self, id: str) -> Subscription | None:
         """Return a subscription with its filter in canonical form, or None if there is none with this id."""
-        record = self._find(id)
-        return None if record is None else conversion.from_subscription_record(record)
+        with delay_fork():
+            record = self._find(id)
+            return None if record is None else conversion.from_subscription_record(record)
 
     def __contains__(self, id: object) -> bool:
         return isinstance(id, str) and self._find(id) is not None
 
     def __len__(self) -> int:
-        with self._lock:
+        with delay_fork(), self._lock:
             return self._snapshot().stats.subscriptions
 
     def match(self, event: EventInput, *, top: int | None = None, time: datetime | None = None) -> list[Match]:
@@ -202,7 +205,7 @@ class Matcher:
         """
         microseconds, limit = conversion.to_microseconds(time), conversion.to_top(top)
         text = conversion.to_event_text(event)
-        with self._lock:
+        with delay_fork(), self._lock:
             snapshot = self._snapshot()
             return match_event(snapshot, self._decoder_for(snapshot).decode_one(text, microseconds, limit))
 
@@ -240,7 +243,7 @@ class Matcher:
                 errors[position] = error
                 texts.append(b"")  # invalid too, so it gets no matches
         matches: list[list[Match]] = [[] for _ in texts]
-        with self._lock:
+        with delay_fork(), self._lock:
             snapshot = self._snapshot()
             for start in range(0, len(texts), _EVENTS_PER_BLOCK):
                 some = texts[start : start + _EVENTS_PER_BLOCK]
@@ -270,13 +273,15 @@ class Matcher:
         if subscription is None:
             raise TocsinError(f"there is no subscription {id!r:.80}; add it first")
         self._check_analyser()
-        record = conversion.to_event_record(event, conversion.to_microseconds(time), self._limits)
-        return conversion.summarise_explanation(explain(subscription, record))
+        with delay_fork():
+            record = conversion.to_event_record(event, conversion.to_microseconds(time), self._limits)
+            return conversion.summarise_explanation(explain(subscription, record))
 
     def _validate(self, given: SubscriptionInput) -> records.Subscription:
-        record = conversion.to_subscription_record(given, self._limits)
-        if self._check_expressible is not None:
-            self._check_expressible(record)
+        with delay_fork():  # lazy imports, cached properties and RE2 take locks too
+            record = conversion.to_subscription_record(given, self._limits)
+            if self._check_expressible is not None:
+                self._check_expressible(record)
         return record
 
     @cached_property
@@ -285,7 +290,7 @@ class Matcher:
         return engine.check if isinstance(engine, SelectiveEngine) else None  # cached: protocol checks are slow
 
     def _find(self, id_: str) -> records.Subscription | None:
-        with self._lock:
+        with delay_fork(), self._lock:
             return self._index.get(conversion.check_id_type(id_))
 
     def _decoder_for(self, snapshot: Snapshot) -> EventDecoder:

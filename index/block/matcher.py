@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator, Sequence
 from typing import Literal
 
@@ -31,6 +32,7 @@ from tocsin.index.contract.engine import Parts, TooManyMatches
 from tocsin.index.contract.matches import Matches, MatchRows
 from tocsin.index.contract.min_scores import NO_MIN_SCORE
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.locks import delay_fork, synchronized
 from tocsin.index.jit.prepared import prepared
 
 _LONG_MASKS = 1 << 25
@@ -41,7 +43,7 @@ _NO_FLOOR = np.full(64 * DEFAULT_WIDTHS[-1], NO_MIN_SCORE)
 
 
 class BlockMatcher:
-    """Matches events against one segment. It owns scratch buffers, so only one thread may use it at a time.
+    """Matches events against one segment. It owns scratch buffers, so calls run one at a time.
 
     Parameters
     ----------
@@ -92,12 +94,14 @@ class BlockMatcher:
         self._budget: int | None = None
         self._expected = 0
         self._few = SmallChunkCollector()
+        self._lock = threading.RLock()
 
     @property
     def count(self) -> int:
         """The number of subscriptions, including deleted ones."""
         return self._sizes.subscriptions
 
+    @synchronized
     def match(
         self,
         block: EventBlock,
@@ -135,15 +139,13 @@ class BlockMatcher:
 
     def iter_chunks(self, block: EventBlock) -> Iterator[tuple[Int64s, MatchContext, int]]:
         """Yield each chunk's events, its match context and its number of selected groups, without top-k pruning."""
-        view, chunk_spans = self._view(block)
-        for span in chunk_spans:
-            context, touched = self._begin_chunk(view, span)
-            yield (
-                view.order.event[span.first : span.stop],
-                context,
-                groups.select_groups((0,) * span.words, context, touched),
-            )
-            self._workspace.end(context.chunk, touched)
+        with delay_fork(), self._lock:
+            view, chunk_spans = self._view(block)
+            for span in chunk_spans:
+                context, touched = self._begin_chunk(view, span)
+                selected = groups.select_groups((0,) * span.words, context, touched)
+                yield view.order.event[span.first : span.stop], context, selected
+                self._workspace.end(context.chunk, touched)
 
     def _view(self, block: EventBlock) -> tuple[TranslatedBlock, Sequence[Span]]:
         if self._side is None:

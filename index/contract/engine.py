@@ -29,7 +29,7 @@ Parts = Mapping[str, npt.NDArray[np.generic]]
 
 
 class SegmentMatcher(Protocol):
-    """Matches events against one segment. An instance must not be used by two threads at once."""
+    """Matches events against one segment. Threads may share an instance; its calls run one at a time."""
 
     @property
     def count(self) -> int:

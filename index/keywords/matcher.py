@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from typing import Literal
 
 import numpy as np
@@ -10,6 +11,7 @@ from tocsin.index.contract.arrays import Int64s, UInt32s, load_group
 from tocsin.index.contract.engine import Parts, TooManyMatches
 from tocsin.index.contract.matches import Matches
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.locks import synchronized
 from tocsin.index.jit.prepared import prepared
 from tocsin.index.keywords.methods import READERS
 from tocsin.index.keywords.ranking import Events, QueryTable, allocate_workspace, rank_hits
@@ -32,12 +34,14 @@ class KeywordMatcher:
         self._is_deleted = space.is_deleted
         self._deleted: UInt32s | None = None
         self._table, self._space = prepared(table), prepared(space)
+        self._lock = threading.Lock()
 
     @property
     def count(self) -> int:
         """The number of subscriptions, including deleted ones."""
         return self._count
 
+    @synchronized
     def match(
         self,
         block: EventBlock,

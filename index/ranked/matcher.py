@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import threading
 from typing import Literal, NamedTuple
 
 import numpy as np
@@ -15,6 +16,7 @@ from tocsin.index.contract.matches import Matches
 from tocsin.index.contract.min_scores import NO_MIN_SCORE
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.jit.kernel import bundle, kernel
+from tocsin.index.jit.locks import synchronized
 from tocsin.index.jit.prepared import prepared
 from tocsin.index.ranked.indexes.forest import Forest
 from tocsin.index.ranked.indexes.iterators import Counters, Iterators, allocate_iterators
@@ -60,6 +62,7 @@ class RankedMatcher:
         self._collector = Collector(np.empty(capacity, np.int32), np.empty(capacity, np.int64), marks, epoch)
         self._deleted: UInt32s | None = None
         self._context = self._allocate(64)
+        self._lock = threading.Lock()
 
     @property
     def count(self) -> int:
@@ -71,6 +74,7 @@ class RankedMatcher:
         """The work done since the segment was opened."""
         return Counters(*self._counts.tolist())
 
+    @synchronized
     def match(
         self, block: EventBlock, dead: UInt32s | None = None, most: int | None = None, floor: Int64s | None = None
     ) -> Matches:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import threading
 import time
 from collections.abc import Callable
 
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.locks import synchronized
 from tocsin.index.observed.collector import StatisticsCollector
 from tocsin.index.segments import statistics_store
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -40,7 +42,9 @@ class StatisticsObserver:
         self._clock = clock
         self._written = clock()
         self._collector = StatisticsCollector()
+        self._lock = threading.Lock()
 
+    @synchronized
     def see(self, block: EventBlock) -> None:
         """Sample a block after it has been matched. Write errors are ignored, so they never interrupt matching."""
         self._collector.see(block)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import threading
+from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -15,6 +17,7 @@ from tocsin.index.contract.engine import BoundedMatcher, Engine, SegmentMatcher
 from tocsin.index.contract.matches import Matches
 from tocsin.index.contract.min_scores import MinScores
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.locks import synchronized
 from tocsin.index.search.block_slices import match_in_slices
 from tocsin.index.search.merged_matches import MergedMatches, merge_matches
 from tocsin.index.segments.deletions import Ordinals, read_deletions
@@ -60,15 +63,18 @@ class LiveSegment:
 
     def subscription(self, id_: ByteRows) -> Subscription | None:
         """Look up an id, given as a one-row column. Return None if it is absent or deleted."""
-        ordinal = int(self.segment.rows.ids.find(id_)[0])
+        ids, wanted = self.segment.rows.ids, id_[0]
+        ordinal = bisect_left(ids, wanted)  # not `ByteRows.find`: looking at a subscription must need no kernel
+        if ordinal == len(ids) or ids[ordinal] != wanted:
+            return None
         place = int(np.searchsorted(self.dead, ordinal))
-        if ordinal < 0 or (place < len(self.dead) and self.dead[place] == ordinal):
+        if place < len(self.dead) and self.dead[place] == ordinal:
             return None
         return self.segment.rows.subscription(ordinal)
 
 
 class Snapshot:
-    """An immutable view of one index version. An instance must not be used by two threads at once.
+    """An immutable view of one index version. Threads may share it; they take turns in each segment.
 
     Attributes
     ----------
@@ -196,7 +202,9 @@ class IndexReader:
         self._cache = SegmentCache(self._layout, whole)
         self._current: dict[Shard | None, Snapshot] = {}
         self._manifest = EMPTY
+        self._lock = threading.Lock()
 
+    @synchronized
     def at(self, version: int, shard: Shard | None = None) -> Snapshot:
         """Open a version, or one shard of it. Version 0 is the empty index.
 

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from tocsin.index.jit.locks import delay_fork
 from tocsin.index.storage.files import DamagedFile, Location
 
 T = TypeVar("T")
@@ -27,7 +28,7 @@ _decoders: dict[type[Any], msgspec.json.Decoder[Any]] = {}
 
 
 def _decoder(kind: type[T]) -> msgspec.json.Decoder[T]:
-    with _decoders_lock:
+    with delay_fork(), _decoders_lock:
         if kind not in _decoders:
             _decoders[kind] = msgspec.json.Decoder(kind)
         return _decoders[kind]

@@ -83,8 +83,8 @@ class PackedRows:
 
     def __getitem__(self, row: int) -> bytes:
         block = int(np.searchsorted(self.blocks[:, 0], row, side="right")) - 1
-        self._recent = {block: self._read_block(block)}
-        return self._recent[block][row - int(self.blocks[block, 0])]
+        self._recent = recent = {block: self._read_block(block)}  # another thread may replace the attribute
+        return recent[block][row - int(self.blocks[block, 0])]
 
     def __iter__(self) -> Iterator[bytes]:
         for block in range(len(self.blocks) - 1):
@@ -119,8 +119,8 @@ class PackedRows:
         """Gather rows and cache their blocks, because the next call often needs the same ones."""
         block = np.searchsorted(self.blocks[:, 0], rows, side="right") - 1
         wanted, place = np.unique(block, return_inverse=True)
-        self._recent = {number: self._read_block(number) for number in wanted.tolist()}
-        tables = list(self._recent.values())
+        self._recent = recent = {number: self._read_block(number) for number in wanted.tolist()}
+        tables = list(recent.values())
         starts = np.cumsum([0, *map(len, tables[:-1])])
         return ByteRows.concatenate(tables).take(rows - self.blocks[block, 0] + starts[place])
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 
@@ -16,6 +17,7 @@ from tocsin.index.contract.arrays import Int64s
 from tocsin.index.contract.engine import Parts
 from tocsin.index.contract.matches import Matches
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.locks import synchronized
 
 BoundKernel = Callable[[int], int]
 """Matches events from the given index until the collector is full, and returns the next event's index."""
@@ -41,6 +43,7 @@ class EventMatcher(ABC):
 
     def __init__(self, parts: Parts) -> None:
         self.keys = KeyReader(parts)
+        self._lock = threading.Lock()
         self.answers = MatchCollector.of(len(parts["owner_points"]))
         self._deletions = DeletionMask(self.answers.is_dead)
         self.counts: Int64s = np.zeros(len(Counters._fields), np.int64)
@@ -55,6 +58,7 @@ class EventMatcher(ABC):
         """The work done since the segment was opened."""
         return Counters(*self.counts.tolist())
 
+    @synchronized
     def match(self, block: EventBlock, dead: npt.NDArray[np.uint32] | None = None) -> Matches:
         """Match every event of the block; see `tocsin.index.contract.engine.SegmentMatcher.match`."""
         self._deletions.update(dead)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from abc import ABC, abstractmethod
 
 import numpy as np
@@ -18,6 +19,7 @@ from tocsin.index.contract.engine import Parts
 from tocsin.index.contract.matches import Matches, MatchRows
 from tocsin.index.contract.score_frames import ScoreFrames
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.locks import synchronized
 
 
 class TreeMatcher(ABC):
@@ -43,6 +45,7 @@ class TreeMatcher(ABC):
         self._deletions = DeletionMask(self.is_dead)
         self.true_at: Int64s = np.zeros(len(self.annotations.annotation_tree), np.int64)
         self.epoch = 0
+        self._lock = threading.Lock()
         self.counts: Int64s = np.zeros(len(Counters._fields), np.int64)
 
     @property
@@ -63,6 +66,7 @@ class TreeMatcher(ABC):
         for each event.
         """
 
+    @synchronized
     def match(self, block: EventBlock, dead: npt.NDArray[np.uint32] | None = None) -> Matches:
         """Match every event of the block; see `tocsin.index.contract.engine.SegmentMatcher.match`."""
         self._deletions.update(dead)
