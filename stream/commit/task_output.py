@@ -10,12 +10,16 @@ The driver tells the task the committed offset C at which matching starts. Befor
 From then on, another attempt can move the offset only by fencing this one. The three steps take several round trips, so
 they run in a thread while the task matches. A task never retries: it reports the offset that it found or reached, and
 the driver runs another pass from there.
+
+A worker can outlive its task, so it commits only up to the last record that it has read (see `TaskInput`). The driver
+commits the remaining offsets once Spark reports that the tasks have succeeded.
 """
 
 from __future__ import annotations
 
 import time
 from collections import Counter
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import NamedTuple
@@ -28,7 +32,7 @@ from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import PART_OF_TIMEOUT, REQUEST_SECONDS
 from tocsin.stream.commit.record_writer import RecordWriter
 from tocsin.stream.commit.run_claim import task_id
-from tocsin.stream.commit.task_rows import OUTCOME, Batches, WorkerFunction, drain, is_error, peek_slot
+from tocsin.stream.commit.task_rows import OUTCOME, Batches, TaskInput, WorkerFunction, drain, is_error, peek_slot
 from tocsin.stream.commit.transaction_errors import cause_of
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
@@ -65,6 +69,8 @@ class CommitPlan(NamedTuple):
         The run's token.
     committed, end
         The offsets at which matching starts, and the micro-batch's end offsets.
+    head_starts
+        The seconds that further attempts leave to a task's first one before they fence it, by slot.
     """
 
     settings: Settings
@@ -73,6 +79,7 @@ class CommitPlan(NamedTuple):
     token: str
     committed: Offsets
     end: Offsets
+    head_starts: Mapping[int, float] = {}
 
 
 class Outcome(msgspec.Struct):
@@ -108,14 +115,14 @@ def commit_partition(plan: CommitPlan, function: WorkerFunction, batches: Batche
     Yields
     ------
     pyarrow.RecordBatch
-        The task's summary rows if it has committed its end offset, otherwise a row that postpones the micro-batch or
+        The task's summary rows if it has committed all its input, otherwise a row that postpones the micro-batch or
         stops the job. Then its `Outcome`. Nothing if the task has no uncommitted input.
     """
     slot, batches = peek_slot(SourceTopics(plan.settings.topics.event_topics), batches)
     if slot is not None and plan.committed.get(slot, 0) < plan.end[slot]:
-        output = PartitionOutput(plan, slot)
+        output, source = PartitionOutput(plan, slot), TaskInput(batches)
         try:
-            results = output.commit(function(batches))
+            results = output.commit(function(source), source)
         finally:
             output.close()
         drain(batches)
@@ -142,15 +149,22 @@ class PartitionOutput:
         self._thread = ThreadPoolExecutor(1)
         self._found = self._thread.submit(self._acquire)
 
-    def commit(self, output: Batches) -> list[pa.RecordBatch]:
-        """Commit a task's output, and return the rows for the driver."""
+    def commit(self, output: Batches, source: TaskInput | None = None) -> list[pa.RecordBatch]:
+        """Commit a task's output, and return the rows for the driver.
+
+        Without the ``source`` of the output, the caller vouches that the output is complete.
+        """
         end = self._plan.end[self.outcome.slot]
         try:
             for batch in output:
                 if (errors := is_error(batch)).any():
                     return [batch.filter(errors)]
                 self._add(batch, end)
-            self._commit_part(end)
+            reached = end if source is None else min(source.last_offset + 1, end)
+            if reached > self.outcome.offset:
+                self._commit_part(reached)
+            else:  # only the summary is left; committing the same offset again could undo a commit of the driver
+                self._summary += [row for batch in self._held for row in rows_of(batch)]
         except _Overtaken:
             return [] if self.outcome.offset >= end else [self._postpone("an earlier attempt committed a part of it")]
         except KafkaException as exception:
@@ -171,12 +185,20 @@ class PartitionOutput:
     def _acquire(self) -> int:
         """Take the transactional id, check the token, and return the committed offset (steps 1 to 3)."""
         settings = self._plan.settings
+        if (seconds := self._plan.head_starts.get(self.outcome.slot)) and not _is_first_attempt():
+            time.sleep(seconds)
+            with suppress(KafkaException):  # a copy that has lost the race must not fence the next micro-batch's task
+                if (found := self._read_offset()) > self.outcome.offset:
+                    return found
         self._producer.init_transactions(REQUEST_SECONDS)
         failpoints.reach("task.initialized")
         if clients.committed_metadata(self._group(SUBSCRIPTIONS), settings.topics.subscriptions) != self._plan.token:
             raise KafkaException(KafkaError(KafkaError._FENCED, "the token of this run has been replaced"))
-        group, (topic, partition) = self._group(EVENTS), self._place
-        return clients.retry_transient(lambda: clients.committed_offsets(group, topic, [partition])).get(partition, 0)
+        return clients.retry_transient(self._read_offset)
+
+    def _read_offset(self) -> int:
+        topic, partition = self._place
+        return clients.committed_offsets(self._group(EVENTS), topic, [partition]).get(partition, 0)
 
     def _add(self, batch: pa.RecordBatch, end: int) -> None:
         """Hold or write rows, and commit if they end with a boundary and the transaction has reached a limit."""
@@ -232,6 +254,13 @@ class PartitionOutput:
         consumer = _groups[name][1]
         consumer.poll(0)  # or its log lines and errors would pile up
         return consumer
+
+
+def _is_first_attempt() -> bool:
+    from pyspark import TaskContext
+
+    context = TaskContext.get()
+    return context is None or context.attemptNumber() == 0
 
 
 def _producer_configuration(plan: CommitPlan, name: str) -> clients.Configuration:

@@ -28,6 +28,33 @@ FIRST = -1
 """The offset that sorts a shard's row before all events."""
 
 
+class TruncatedInput(Exception):
+    """Spark has failed or cancelled the task, and its worker is still running."""
+
+
+class TaskInput(Iterator[pa.RecordBatch]):
+    """A task's input, which is in offset order.
+
+    The end of the iterator proves nothing. When a task fails or is cancelled, the JVM closes the worker's socket, and
+    Arrow reports that as a normal end of the stream.
+
+    Attributes
+    ----------
+    last_offset
+        The offset of the last row that has been read, or -1.
+    """
+
+    def __init__(self, batches: Batches) -> None:
+        self.last_offset = -1
+        self._batches = batches
+
+    def __next__(self) -> pa.RecordBatch:
+        batch = next(self._batches)
+        if batch.num_rows:
+            self.last_offset = batch.column("offset")[-1].as_py()
+        return batch
+
+
 def drain(batches: Batches) -> None:
     """Read the rest of a task's input. Spark kills a worker that leaves input unread."""
     for _ in batches:
@@ -86,13 +113,27 @@ def keep_in_partition(topics: SourceTopics, candidates: WorkerFunction, batches:
 
 
 def merge_unless_failed(merge: WorkerFunction, batches: Batches) -> Batches:
-    """Run a merging task, or yield the error that `keep_in_partition` has put at the start of its input."""
+    """Run a merging task, or yield the error that `keep_in_partition` has put at the start of its input.
+
+    Raises
+    ------
+    TruncatedInput
+        The input ends before the shards' summaries, and so possibly inside an event.
+    """
     first, batches = _peek(batches)
-    if first is None or not (errors := is_error(first)).any():
+    if first is None:
         yield from merge(batches)
+    elif not (errors := is_error(first)).any():
+        yield from merge(_require_summary(TaskInput(batches)))
     else:
         drain(batches)
         yield first.filter(errors).select(rows.SCHEMA.names)
+
+
+def _require_summary(batches: TaskInput) -> Batches:
+    yield from batches
+    if batches.last_offset != LAST:
+        raise TruncatedInput(f"the shards' matches end at offset {batches.last_offset}, before their summaries")
 
 
 def _peek(batches: Batches) -> tuple[pa.RecordBatch | None, Batches]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -28,6 +29,13 @@ SMALL_BYTES = 4_000_000
 INITIAL_EVENT_BYTES = 1_000.0
 """The output that is expected of an event until a micro-batch has been measured."""
 
+HEAD_START_PASSES = 4
+"""After a task was fenced, its successor's head start over speculative copies, in durations of that pass.
+
+Spark keeps the result of the attempt that ends first, which is the fenced one, and kills the copy. Without a head start
+that would repeat in every pass.
+"""
+
 Rows = list[pa.RecordBatch]
 Match = Callable[[Finish, Callable[[Rows], None] | None], Rows]
 """Runs passes until none is postponed, shows each one's rows to the callback, and returns those of the last."""
@@ -42,6 +50,8 @@ class _Progress:
     summaries: Rows = field(default_factory=list)
     outcomes: list[Outcome] = field(default_factory=list)
     failures: Counter[int] = field(default_factory=Counter)
+    head_starts: dict[int, float] = field(default_factory=dict)
+    pass_began: float = field(default_factory=time.monotonic)
 
 
 class TaskCommits:
@@ -89,28 +99,34 @@ class TaskCommits:
 
     def _commit_in_tasks(self, match: Match, end: Offsets) -> _Progress:
         output, progress = self._output, _Progress()
-        # Each pass serializes the plan again, with the offsets that `_settle` has advanced in place.
-        plan = CommitPlan(self._settings, output.topics, self._group, self._claim.token, output.committed, end)
+        # Each pass serializes the plan again, with the offsets and head starts that `_settle` has changed in place.
+        plan = CommitPlan(
+            self._settings, output.topics, self._group, self._claim.token, output.committed, end, progress.head_starts
+        )
         with output.delegated():
             match(partial(commit_partition, plan), partial(self._settle, progress))
         if output.covers(end):
             failpoints.reach("events.committed")
             output.keep_alive()  # under load the supervisor may never find the producer free
-        else:  # some partitions had only transaction markers or aborted records
+        else:  # the tasks have succeeded, so they left only transaction markers and aborted records
             output.commit([], end)
         return progress
 
     def _settle(self, progress: _Progress, results: Sequence[pa.RecordBatch]) -> None:
         """Record what a pass has committed, and prepare the next pass of the partitions that failed."""
         progress.summaries += [batch.filter(~is_error(batch)) for batch in results]
+        progress.head_starts.clear()
         for outcome in map(_outcome_decoder.decode, rows.values_of(results, OUTCOME)):
             progress.outcomes.append(outcome)
             if outcome.offset > self._output.committed.get(outcome.slot, 0):
                 self._output.committed[outcome.slot] = outcome.offset
                 progress.failures[outcome.slot] = 0
             if outcome.error is not None:
+                if outcome.error[0] in FENCED:
+                    progress.head_starts[outcome.slot] = HEAD_START_PASSES * (time.monotonic() - progress.pass_began)
                 progress.failures[outcome.slot] += 1
                 self._recover(outcome.slot, *outcome.error, is_last=progress.failures[outcome.slot] == ATTEMPTS)
+        progress.pass_began = time.monotonic()
 
     def _recover(self, slot: int, code: int, text: str, seconds: float, is_last: bool) -> None:
         error = KafkaError(code, text)

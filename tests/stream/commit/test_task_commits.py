@@ -4,7 +4,9 @@ import pickle
 import sys
 import time
 from collections import Counter
-from functools import partial
+from contextlib import suppress
+from functools import partial, partialmethod
+from itertools import islice
 from types import SimpleNamespace
 
 import msgspec
@@ -13,6 +15,7 @@ import pyarrow.compute as pc
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions
+from pyspark import TaskContext
 
 from tests.e2e.harness import Topics, quiet, set_topic_config, wait_for
 from tests.stream.workers.test_shard_tasks import EVENTS, index_of, output
@@ -22,7 +25,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import failpoints, task_output
 from tocsin.stream.commit import output as output_module
 from tocsin.stream.commit.progress import IndexProgress
-from tocsin.stream.commit.task_rows import keep_in_partition, merge_unless_failed
+from tocsin.stream.commit.task_rows import TruncatedInput, keep_in_partition, merge_unless_failed
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.common.offsets import SourceTopics
 from tocsin.stream.config.settings import load_settings
@@ -100,7 +103,7 @@ class Job:
             ]
             assert mine == [value for kind, _, value in wanted if kind == rows.NOTIFICATION]
         assert sum(record.topic() == topics.dead_letters for record in found) == 4
-        assert self.runs[-1].output._read_committed([1, 1]) == END
+        assert self.runs[-1].output._read_committed([1, 1]) == self.runs[-1].end
 
 
 class Run:
@@ -117,13 +120,14 @@ class Run:
         self.commits = TaskCommits(settings, self.output, self.prepared.claim, settings.job.spool_bytes)
         self.attempt = lambda task: task()
         self.candidates = shard_candidates_by_topic
+        self.end = END
 
     def batch(self, slots=END):
         def match(finish, observe):
             plan = partial(self._plan, finish, slots)
             return worker_pass.pass_through_workers(None, None, plan, IndexProgress(0, {}), self.log.append, observe)
 
-        return self.commits.run(match, END)
+        return self.commits.run(match, self.end)
 
     def batch_on_driver(self):
         task = self.job.task(1, self.output.committed)
@@ -136,8 +140,12 @@ class Run:
             function = partial(merge_unless_failed, partial(merge_batches, task))
         shipped = pickle.dumps(partial(finish, function))
         source = self.job.input if self.shards == 1 else partial(self._shuffled, task)
-        tasks = [lambda slot=slot: list(pickle.loads(shipped)(source(slot))) for slot in slots]
-        table = pa.Table.from_batches([batch for run in tasks for batch in self.attempt(run)], rows.SCHEMA)
+
+        def run_task(slot, batches=None):
+            return list(pickle.loads(shipped)(islice(source(slot), batches)))
+
+        results = [batch for slot in slots for batch in self.attempt(partial(run_task, slot))]
+        table = pa.Table.from_batches(results, rows.SCHEMA)
         return SimpleNamespace(toArrow=lambda: table)
 
     def _shuffled(self, task, slot):
@@ -198,6 +206,74 @@ def test_a_retried_task_resumes_after_the_last_transaction(job, at, monkeypatch,
     run.batch()
     job.assert_delivered_once()
     assert len(run.log) == (place == "task.committed")
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+@pytest.mark.parametrize(
+    "settings",
+    [("tasks",), ("tasks", "job.max_matches_at_once=3000"), ("auto", "job.spool_bytes=400000"), ("auto",)],
+    ids=" ".join,
+)
+def test_a_worker_that_outlives_its_task_commits_only_what_it_has_read(job, settings, shards):
+    """Spark closes the socket of a failed task, and its worker sees a normal end of input."""
+
+    def after_failed_attempts(task):
+        for batches in (0, 1, 2):
+            with suppress(TruncatedInput):
+                task(batches)
+        return task()
+
+    run = job.start(*settings, shards=shards)
+    run.attempt = after_failed_attempts
+    run.batch()
+    job.assert_delivered_once()
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+def test_a_late_worker_does_not_rewind_an_offset_that_the_driver_has_advanced(job, monkeypatch, shards):
+    """The micro-batch ends with a transaction marker. The late worker has passed its checks when the driver commits."""
+
+    def late_copy(task):
+        results = task()
+        acquire = partialmethod(driver_commits_after, task_output.PartitionOutput._acquire)
+        with monkeypatch.context() as patch:
+            patch.setattr(task_output.PartitionOutput, "_acquire", acquire)
+            task()
+        return results
+
+    def driver_commits_after(output, acquire):
+        found = acquire(output)
+        run.output.commit([], run.end)
+        return found
+
+    run = job.start("tasks", shards=shards)
+    run.batch()
+    run.end = {slot: offset + 1 for slot, offset in END.items()}
+    run.attempt = late_copy
+    run.batch(slots=[0])
+    job.assert_delivered_once()
+
+
+def test_speculative_copies_do_not_fence_a_slow_task_forever(job, monkeypatch):
+    """Every pass starts a copy while the task has its transaction open, and Spark keeps the task's result."""
+    context, passes = SimpleNamespace(attemptNumber=lambda: 0), []
+    monkeypatch.setattr(TaskContext, "get", lambda: context)
+
+    def start_copy(place):
+        if place == "task.initialized" and context.attemptNumber():
+            raise Killed
+        if place == "task.produced":
+            with monkeypatch.context() as patch, suppress(Killed):
+                patch.setattr(context, "attemptNumber", lambda: 1)
+                patch.setattr(task_output, "time", SimpleNamespace(sleep=lambda _: kill(), monotonic=time.monotonic))
+                passes[-1]()
+
+    monkeypatch.setattr(failpoints, "reach", start_copy)
+    run = job.start("tasks")
+    run.attempt = lambda task: passes.append(task) or task()
+    run.batch()
+    job.assert_delivered_once()
+    assert len(run.log) == 1
 
 
 @pytest.mark.parametrize("place", ["task.initialized", "task.produced", "task.offsets-sent"])
