@@ -14,7 +14,7 @@ from pathlib import Path
 from benchmarks.support import processes
 from tests.e2e.harness import PATIENCE
 from tests.faults.cluster import GROUPS, TRANSACTIONS, Cluster
-from tests.faults.faults import Unexplained, World
+from tests.faults.world import Unexplained, World
 from tocsin.stream.jvm.broker import Broker
 
 OUTAGE_SECONDS = 1.0
@@ -29,10 +29,10 @@ class ClusterWorld(World):
     must_stay_up = True
     pause = 0.25  # the brokers need the processor
 
-    def __init__(self, cluster: Cluster, folder: Path, seed: int, commit: str = "driver") -> None:
+    def __init__(self, cluster: Cluster, folder: Path, seed: int, commit: str, shards: int) -> None:
         self.cluster = cluster
         # Commit markers can wait for an election; the job would match without the subscriptions behind them.
-        settings = {"subscriptions.open_transaction_seconds": 60}
+        settings = {"subscriptions.open_transaction_seconds": 60, "shards": shards}
         super().__init__(cluster.bootstrap_servers, folder, seed, CLUSTER_FAULTS, settings, commit)
 
     def leader_of(self, topic: str) -> Broker:

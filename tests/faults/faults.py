@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import contextlib
-import random
 import signal
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import psutil
-
 from benchmarks.support import processes
-from tests.e2e.harness import PATIENCE, JobUnderTest, Topics
+from tests.e2e.harness import PATIENCE, JobUnderTest
+from tests.faults import driver
+from tests.faults.attempt_faults import ATTEMPT_FAULTS
 from tests.faults.disk import SmallDisk
 from tests.faults.proxy import HOST, Proxy
+from tests.faults.world import Unexplained, World, forked_workers, is_daemon
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import failpoints
 from tocsin.stream.jvm.broker import Broker
@@ -27,7 +27,6 @@ PAUSE_SECONDS = TRANSACTION_SECONDS + 2
 NETWORK_SECONDS = 3.0
 DELAY_SECONDS = 0.1
 DISK_SECONDS = 5.0
-ARMED_SECONDS = 10.0
 
 STORAGE_PLACES = (
     "seg.rename.before",
@@ -46,107 +45,12 @@ DISK = "disk full"
 
 FENCED = ("has taken over and fenced this one", "longer than job.transaction_timeout_ms")
 
-TASKS = {"commit": "tasks", "max_matches_at_once": 200}
-AUTO = {"commit": "auto", "spool_bytes": 20_000}
-COMMITS = {"driver": [{}], "tasks": [TASKS], "auto": [AUTO], "alternating": [TASKS, {}, AUTO, TASKS, AUTO, {}]}
-"""The settings of successive jobs. The low limits split a task's output, and make "auto" use both ways to commit."""
-
-TASK_FAULTS = ("task killed", "task asleep")
-"""The faults that need tasks that commit."""
-
-
-class Unexplained(AssertionError):
-    """The job exited without a one-line error message, or did not exit when it should have."""
-
-
-class World:
-    """The job under test, and the faults that can be injected into it.
-
-    Attributes
-    ----------
-    commit
-        A key of `COMMITS`.
-    servers
-        The brokers' addresses for the load generator.
-    faults, unavailable
-        The faults by kind, and the reasons why some kinds cannot be injected on this host.
-    job
-        The current job; after a takeover, the successor, which has its own folders.
-    load
-        Generates load for the given number of seconds; faults call it instead of sleeping.
-    catch_up
-        Waits until the job has committed all events.
-    """
-
-    must_stay_up = False
-    """Whether an exit of the job is a failure, even one with a clear error message."""
-
-    pause = 0.0
-    """Seconds between two rounds of the load."""
-
-    bystanders = 0
-    """Number of subscriptions that match no event and are replaced continuously."""
-
-    def __init__(
-        self,
-        servers: str,
-        folder: Path,
-        seed: int,
-        faults: Mapping[str, Callable[..., None]],
-        settings: dict[str, Any],
-        commit: str = "driver",
-    ) -> None:
-        self.commit = commit
-        self.servers = servers
-        self.faults = faults
-        self.unavailable = dict.fromkeys(TASK_FAULTS if commit == "driver" else (), "the tasks do not commit")
-        self.random = random.Random(seed)
-        self.load: Callable[[float], None] = time.sleep
-        self.catch_up: Callable[[], None] = lambda: None
-        self._folder = folder
-        self._settings = settings
-        self._topics = Topics()
-        self._jobs: list[JobUnderTest] = []
-        self.job = self.another_job()
-
-    def another_job(self) -> JobUnderTest:
-        """Return a job with the same name and topics but its own folders, not yet started."""
-        number = len(self._jobs)
-        folder = self._folder / f"job-{number}"
-        folder.mkdir(parents=True)
-        modes = COMMITS[self.commit]
-        settings = self._job_settings(number) | modes[number % len(modes)]
-        job = JobUnderTest(self.servers, self._topics, folder, max_events_per_batch=200, **settings)
-        self._jobs.append(job)
-        return job
-
-    def await_ready(self) -> None:
-        """Generate load until the job is ready."""
-        while not self.job.process.ready:
-            self.job.process.check()
-            self.load(0.1)
-
-    def reach(self, place: str, number: signal.Signals) -> None:
-        """Generate load until a process of the job gets the signal at a failpoint, for at most `ARMED_SECONDS`."""
-        self.job.arm(place, number)
-        until = time.monotonic() + ARMED_SECONDS
-        while self.job.armed and time.monotonic() < until:
-            self.load(0.1)
-        self.job.disarm()
-
-    def close(self) -> None:
-        for job in self._jobs:
-            job.clean_up()
-
-    def _job_settings(self, number: int) -> dict[str, Any]:
-        return self._settings
-
 
 class ProxiedWorld(World):
     """A job that reaches one broker through a proxy, and keeps its state on a small disk."""
 
     def __init__(
-        self, broker: Broker, proxy: Proxy, disk: SmallDisk, folder: Path, seed: int, commit: str = "driver"
+        self, broker: Broker, proxy: Proxy, disk: SmallDisk, folder: Path, seed: int, commit: str, shards: int
     ) -> None:
         self.broker = broker
         self.proxy = proxy
@@ -154,6 +58,8 @@ class ProxiedWorld(World):
         settings = {
             "kafka.bootstrap_servers": f"{HOST}:{proxy.port}",
             "transaction_timeout_ms": int(1000 * TRANSACTION_SECONDS),
+            "shards": shards,
+            **driver.SPECULATION,
         }
         super().__init__(broker.bootstrap_servers, folder, seed, FAULTS, settings, commit)
         if not disk.mounted:
@@ -186,12 +92,11 @@ def power_cut(world: World) -> None:
 
 
 def worker_killed(world: World) -> None:
-    daemons = {process.pid for process in world.job.workers() if _parent_is_java(process)}
-    processes.kill([process for process in world.job.workers() if process.pid not in daemons][:1])
+    processes.kill(forked_workers(world.job)[:1])
 
 
 def daemon_killed(world: World) -> None:
-    processes.kill([process for process in world.job.workers() if _parent_is_java(process)])
+    processes.kill([process for process in world.job.workers() if is_daemon(process)])
 
 
 def compaction_killed(world: World) -> None:
@@ -253,9 +158,7 @@ def disk_full(world: ProxiedWorld) -> None:
     """Fill the disk of the index and the checkpoint for a few seconds."""
     world.disk.fill()
     try:
-        until = time.monotonic() + DISK_SECONDS
-        while time.monotonic() < until and world.job.process.wait(0) is None:
-            world.load(0.1)
+        world.load_while(lambda: world.job.process.wait(0) is None, DISK_SECONDS)
     finally:
         world.disk.free()
     world.job.process.check()
@@ -291,6 +194,7 @@ FAULTS: dict[str, Callable[[ProxiedWorld], None]] = {
     "driver asleep": driver_asleep,
     "task killed": task_killed,
     "task asleep": task_asleep,
+    **ATTEMPT_FAULTS,
     DISK: disk_full,
     "network delayed": network_delayed,
     "network lost": network_lost,
@@ -319,10 +223,3 @@ def _proxy(world: ProxiedWorld, delay: float = 0.0, loses: bool = False) -> Iter
         yield
     finally:
         world.proxy.delay, world.proxy.loses = 0.0, False
-
-
-def _parent_is_java(process: psutil.Process) -> bool:
-    with contextlib.suppress(psutil.Error):
-        parent = process.parent()
-        return parent is not None and "java" in parent.name()
-    return False

@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 from confluent_kafka import KafkaException, Producer
 
-from tests.e2e.harness import Client, quiet
-from tests.faults.faults import World
+from tests.e2e.harness import Client, quiet, set_topic_config
 from tests.faults.history import History
+from tests.faults.world import World
 
 IDS = 30
 EVENTS_AT_ONCE = 5
@@ -19,6 +19,10 @@ CHANGES, ABORTED = 0.3, 0.1
 """Share of rounds that change a subscription, and share that begin with an aborted transaction."""
 
 BYSTANDERS_AT_ONCE = 20
+
+BURST, UNREADABLE_AT = 120, 100
+NANOSECONDS = 1_767_225_600_000_000_000
+"""A timestamp on which Spark's Kafka reader fails. The job rejects such an event, so it has no notifications."""
 
 IMPATIENT = {"linger.ms": 0, "socket.timeout.ms": 3000, "metadata.recovery.strategy": "none"}
 """Makes the generator's producers leave a silent broker sooner than the job does."""
@@ -30,11 +34,11 @@ ONE_AT_A_TIME = {"enable.idempotence": True, "max.in.flight": 1}
 class Pending:
     """An event that the broker has not acknowledged yet."""
 
-    def __init__(self, client: Client, topic: str, event: dict[str, Any], now: int) -> None:
+    def __init__(self, producer: Producer, topic: str, event: dict[str, Any], now: int, partition: int = -1) -> None:
         self.event = event
         self.produced_at = now
         self.place: tuple[int, int] | None = None
-        client.producer.produce(topic, msgspec.json.encode(event), on_delivery=self._delivered)
+        producer.produce(topic, msgspec.json.encode(event), partition=partition, on_delivery=self._delivered)
 
     def _delivered(self, error: Any, message: Any) -> None:
         assert error is None, error
@@ -85,8 +89,21 @@ class Generator:
 
     def produce(self) -> list[Pending]:
         """Send some events."""
-        events = [{"a": self._random.randrange(8), "b": self._random.randrange(10)} for _ in range(EVENTS_AT_ONCE)]
-        return [Pending(self.client, self._topics.events, event, self.history.now) for event in events]
+        return [self._send_event(self.client.producer) for _ in range(EVENTS_AT_ONCE)]
+
+    def burst(self, unreadable: bool) -> None:
+        """Send many events to one partition. The transaction makes them visible to the job together."""
+        topic, partition = self._topics.events, self._random.randrange(2)
+        if unreadable:
+            set_topic_config(self._bootstrap, topic, "message.timestamp.after.max.ms", str(2**63 - 1))
+        producer = self._transactional = self._new_transactional()
+        producer.begin_transaction()
+        pending = [self._send_event(producer, partition) for _ in range(UNREADABLE_AT)]
+        if unreadable:
+            producer.produce(topic, b'{"a": 1, "b": 1}', partition=partition, timestamp=NANOSECONDS)
+        pending += [self._send_event(producer, partition) for _ in range(BURST - UNREADABLE_AT)]
+        producer.commit_transaction(60)
+        self.acknowledge(pending)
 
     def acknowledge(self, pending: list[Pending]) -> None:
         """Wait until the events are acknowledged, and record them in the history."""
@@ -97,6 +114,10 @@ class Generator:
 
     def close(self) -> None:
         self.client.close()
+
+    def _send_event(self, producer: Producer, partition: int = -1) -> Pending:
+        event = {"a": self._random.randrange(8), "b": self._random.randrange(10)}
+        return Pending(producer, self._topics.events, event, self.history.now, partition)
 
     def _change(self) -> None:
         id_ = f"s{self._random.randrange(IDS)}"

@@ -146,11 +146,12 @@ class Report:
         for line in [*skipped, *self.total.examples, *self.reasons]:
             console.print(line, markup=False)
 
-    def markdown(self, seed: int, commit: str = "driver") -> str:
+    def markdown(self, seed: int, commit: str = "driver", shards: int = 1) -> str:
         """Return the table as a Markdown page, with the command that reproduces it."""
         parts = "" if self.runs == 1 else f", in {self.runs} runs with `--resume`"
-        brokers = [] if self.brokers == 1 else [f"--brokers {self.brokers}"]
-        arguments = " ".join([*brokers, *([] if commit == "driver" else [f"--commit {commit}"]), f"--seed {seed}"])
+        options = {"brokers": self.brokers, "commit": commit, "shards": shards}
+        given = [f"--{name} {value}" for name, value in options.items() if value not in (1, "driver")]
+        arguments = " ".join([*given, f"--seed {seed}"])
         lines = [
             "# Faults under load",
             "",

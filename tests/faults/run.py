@@ -1,7 +1,7 @@
 """Injects faults into a job under load and counts lost, duplicated and wrong notifications and stalls; all must be 0.
 
-Command: ``python -m tests.faults.run --faults 200 [--brokers 3] [--commit tasks] [--seed 1] [--table FILE]
-[--resume FILE]``; ``make faults N=200``.
+Command: ``python -m tests.faults.run --faults 200 [--brokers 3] [--commit tasks] [--shards 2] [--seed 1]
+[--table FILE] [--resume FILE]``; ``make faults N=200``.
 
 The job runs on local[2] with two partitions, reaches one broker through a proxy, and keeps its state on a small disk.
 One writer continuously publishes events and changes a few dozen subscriptions. Faults are 0.1 to 1 s apart. After each
@@ -30,11 +30,12 @@ from benchmarks.support.results import require_file
 from tests.faults.cluster import started_cluster
 from tests.faults.cluster_faults import CLUSTER_FAULTS, ClusterWorld
 from tests.faults.disk import SmallDisk
-from tests.faults.faults import COMMITS, FAULTS, ProxiedWorld, Unexplained, World, exit_message
+from tests.faults.faults import FAULTS, ProxiedWorld, exit_message
 from tests.faults.generator import Generator
 from tests.faults.history import Order, Verdict
 from tests.faults.proxy import Proxy
 from tests.faults.report import Report
+from tests.faults.world import COMMITS, Unexplained, World
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.jvm.broker import HOST, Broker, free_port
 
@@ -56,7 +57,7 @@ class Trial:
         self._order = Order()
         world.job.start()
         self._load = Generator(world)
-        world.load, world.catch_up = self._load.run, self._catch_up
+        world.load, world.burst, world.catch_up = self._load.run, self._load.burst, self._catch_up
 
     def run(self, faults: int, kinds: list[str], minutes: float, on_progress: Callable[[Report], None]) -> Report:
         """Inject faults until the report has ``faults`` or ``minutes`` have passed, cycling through shuffled kinds."""
@@ -147,11 +148,11 @@ class Trial:
 
 
 @contextlib.contextmanager
-def started_world(folder: Path, seed: int, brokers: int, commit: str = "driver") -> Iterator[World]:
+def started_world(folder: Path, seed: int, brokers: int, commit: str = "driver", shards: int = 1) -> Iterator[World]:
     """Start a cluster, or a single broker with its proxy and the small disk."""
     if brokers > 1:
         with started_cluster(folder) as cluster:
-            yield ClusterWorld(cluster, folder, seed, commit)
+            yield ClusterWorld(cluster, folder, seed, commit, shards)
         return
     with Proxy() as proxy, SmallDisk(folder / "disk") as disk:
         proxy.target = free_port()
@@ -162,7 +163,7 @@ def started_world(folder: Path, seed: int, brokers: int, commit: str = "driver")
             "listener.security.protocol.map=CLIENT:PLAINTEXT,CONTROLLER:PLAINTEXT,PROXIED:PLAINTEXT\n"
         )
         with Broker(data=folder / "broker", properties=listeners) as broker:
-            yield ProxiedWorld(broker, proxy, disk, folder, seed, commit)
+            yield ProxiedWorld(broker, proxy, disk, folder, seed, commit, shards)
 
 
 def run(
@@ -174,6 +175,7 @@ def run(
     on_progress: Callable[[Report], None] = lambda report: None,
     before: Report | None = None,
     commit: str = "driver",
+    shards: int = 1,
 ) -> Report:
     """Run a trial with its own brokers, continuing the report ``before``, which gives their number.
 
@@ -181,7 +183,7 @@ def run(
     """
     before = before or Report()
     with (
-        started_world(folder, seed + before.faults.total(), before.brokers, commit) as world,
+        started_world(folder, seed + before.faults.total(), before.brokers, commit, shards) as world,
         contextlib.closing(world),
         contextlib.closing(Trial(world, before)) as trial,
     ):
@@ -195,6 +197,7 @@ def main() -> int:
     cli.add_argument("--seed", type=count_or_none, default=1, help="seed for fault order, pauses and load (1)")
     cli.add_argument("--brokers", type=int, choices=KINDS, default=1, help="number of brokers (1)")
     cli.add_argument("--commit", choices=COMMITS, default="driver", help="who commits the notifications (driver)")
+    cli.add_argument("--shards", type=count, default=1, help="number of shards of the index (1)")
     cli.add_argument("--kinds", nargs="+", choices=[*KINDS[1], *KINDS[3]], help="fault kinds (all for these brokers)")
     cli.add_argument("--minutes", type=amount, default=math.inf, help="time limit for new faults (none)")
     cli.add_argument("--table", type=Path, help="write the table to this Markdown file")
@@ -219,11 +222,11 @@ def main() -> int:
         if options.resume:
             report.save(options.resume)
         if options.table:
-            options.table.write_text(report.markdown(options.seed, options.commit), encoding="utf-8")
+            options.table.write_text(report.markdown(options.seed, options.commit, options.shards), encoding="utf-8")
 
     with tempfile.TemporaryDirectory(prefix="tocsin-faults-") as folder:
-        limit, commit = options.minutes, options.commit
-        report = run(options.faults, options.seed, kinds, Path(folder), limit, on_progress, before, commit)
+        limit, commit, shards = options.minutes, options.commit, options.shards
+        report = run(options.faults, options.seed, kinds, Path(folder), limit, on_progress, before, commit, shards)
     report.show()
     return 0 if report.good else 1
 

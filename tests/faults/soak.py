@@ -25,9 +25,9 @@ from benchmarks.support.command import amount, count_or_none, parser
 from benchmarks.support.command import run as run_command
 from benchmarks.support.results import require_file
 from tests.e2e.harness import JobUnderTest
-from tests.faults.faults import World
 from tests.faults.report import Report
 from tests.faults.run import Trial
+from tests.faults.world import World
 from tocsin.stream.jvm.broker import Broker
 
 KIND = "none"

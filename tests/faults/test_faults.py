@@ -1,16 +1,35 @@
-"""One fault of each kind under load loses, duplicates and corrupts no notification, and never stalls the job."""
+"""Faults under load lose, duplicate and corrupt no notification, and never stall the job."""
 
-from __future__ import annotations
+import pytest
 
-from pathlib import Path
-
-from tests.faults.faults import FAULTS, TASK_FAULTS
+from tests.faults.attempt_faults import ATTEMPT_FAULTS
+from tests.faults.faults import DISK, FAULTS
 from tests.faults.run import run
+from tests.faults.world import TASK_FAULTS
+
+RESTARTS = {"driver killed", "power cut", "failpoint", "driver asleep", DISK}
+"""The faults that cost a start of Spark."""
 
 
-def test_one_fault_of_each_kind_loses_and_duplicates_nothing(tmp_path: Path) -> None:
-    report = run(len(FAULTS) - len(TASK_FAULTS), seed=6, kinds=sorted(FAULTS), folder=tmp_path)
+def assert_survives(kinds, folder, commit, shards=1):
+    report = run(len(kinds), seed=6, kinds=sorted(kinds), folder=folder, commit=commit, shards=shards)
     assert report.total.examples == []
     assert report.good, report.reasons
-    assert set(report.faults) == FAULTS.keys() - report.skipped.keys()
+    assert set(report.faults) == set(kinds) - report.skipped.keys()
     assert report.total.right > 1_000
+
+
+def test_committing_tasks_survive_one_fault_of_each_kind(tmp_path):
+    """The chains of kills in tests/e2e cover the other restarts."""
+    assert_survives(FAULTS.keys() - RESTARTS | {"driver asleep", DISK}, tmp_path, "tasks")
+
+
+@pytest.mark.exhaustive
+def test_a_committing_driver_survives_one_fault_of_each_kind(tmp_path):
+    assert_survives(FAULTS.keys() - set(TASK_FAULTS), tmp_path, "driver")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("commit", "shards"), [("driver", 2), ("tasks", 2), ("auto", 1), ("auto", 2)])
+def test_the_other_modes_survive_workers_that_outlive_their_tasks(tmp_path, commit, shards):
+    assert_survives(ATTEMPT_FAULTS, tmp_path, commit, shards)

@@ -1,0 +1,60 @@
+"""Runs ``tocsin`` with two signals that make Spark's own scheduler cancel or copy the running tasks.
+
+Spark offers neither from outside: its UI cancels only whole stages, and speculation needs several hosts.
+"""
+
+import contextlib
+import signal
+import sys
+import threading
+
+CANCEL, SPECULATE = signal.SIGUSR1, signal.SIGUSR2
+
+CANCELLED, OUTRUN = "cancelled by a fault", "another attempt succeeded"
+"""The reasons with which Spark logs an attempt that it has killed."""
+
+SPECULATION = {
+    "spark.spark.speculation": "true",
+    "spark.spark.speculation.quantile": "0.01",
+    "spark.spark.speculation.multiplier": "1",
+    "spark.spark.speculation.efficiency.enabled": "false",
+    "spark.spark.speculation.task.duration.threshold": "100ms",
+}
+"""Makes every task that is slower than a sibling eligible. A local master checks that only on `SPECULATE`."""
+
+
+def cancel(scheduler):
+    for task in scheduler.taskIdToTaskSetManager().keySet().toArray():
+        scheduler.killTaskAttempt(task, True, CANCELLED)
+
+
+def speculate(scheduler):
+    for entry in scheduler.taskIdToTaskSetManager().entrySet().toArray():
+        attempts = entry.getValue().taskInfos().valuesIterator()
+        while attempts.hasNext():  # a copy never runs on the host of its original
+            attempt = attempts.next()
+            host = attempt.getClass().getDeclaredField("host")
+            host.setAccessible(True)
+            host.set(attempt, "elsewhere")
+    scheduler.checkSpeculatableTasks()
+
+
+def run_on_scheduler(action):
+    from py4j.protocol import Py4JError
+    from pyspark import SparkContext
+
+    with contextlib.suppress(Py4JError):  # the tasks changed meanwhile; the fault signals until it sees the effect
+        action(SparkContext._active_spark_context._jsc.sc().taskScheduler())
+
+
+def on_signal(number, _):
+    action = cancel if number == CANCEL else speculate
+    threading.Thread(target=run_on_scheduler, args=(action,), daemon=True).start()
+
+
+if __name__ == "__main__":
+    from tocsin.stream.cli import main
+
+    signal.signal(CANCEL, on_signal)
+    signal.signal(SPECULATE, on_signal)
+    sys.exit(main())
