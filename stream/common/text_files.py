@@ -3,8 +3,31 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 
 from tocsin.schemas.errors import TocsinError
+
+MAX_DOCUMENT_BYTES = 64 * 2**20
+"""The limit on input that must be held whole, such as a feed or a filter."""
+
+
+def read_document(chunks: Iterable[bytes], name: str) -> bytes:
+    """Return the content of the file ``name``.
+
+    Raises
+    ------
+    TocsinError
+        It exceeds `MAX_DOCUMENT_BYTES`. The rest is not read.
+    """
+    content = bytearray()
+    for chunk in chunks:
+        content += chunk
+        if len(content) > MAX_DOCUMENT_BYTES:
+            raise TocsinError(
+                f"{name} has more than {MAX_DOCUMENT_BYTES // 2**20} MiB, the limit on a file that is read whole; "
+                "check that it is the right file, or split it"
+            )
+    return bytes(content)
 
 
 def detect_encoding(head: bytes) -> str:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import errno
 import sys
+import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, NoReturn
 
 import typer
 from typer.core import TyperGroup
+from typer.exceptions import TyperException
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.options import UsageError, print_message
@@ -66,6 +68,15 @@ def exit_on_error(failure: Callable[[], int]) -> Iterator[None]:
     except KeyboardInterrupt:
         flush_stdout()
         raise typer.Exit(INTERRUPTED) from None
+    except MemoryError:
+        fail("there is not enough memory; free some, or use smaller input", failure())
+    except (typer.Exit, typer.Abort, TyperException):
+        raise
+    except Exception:
+        if failure() == FAILURE:
+            raise
+        traceback.print_exc()  # Python's own exit code would mean "no match"
+        raise typer.Exit(failure()) from None
 
 
 def quote_first_character(text: str) -> str:

@@ -10,7 +10,7 @@ import re
 import select
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Annotated
@@ -19,7 +19,7 @@ import typer
 
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.commands.support.streams import discard_output
-from tocsin.stream.common.text_files import decode_text
+from tocsin.stream.common.text_files import MAX_DOCUMENT_BYTES, decode_text, read_document
 
 if TYPE_CHECKING:
     import msgspec
@@ -157,11 +157,13 @@ def read_error(name: str, error: OSError, stdin: str = "-") -> TocsinError:
 
 def read_text(name: str, stdin: str = "-") -> str:
     """Return the text of a Unicode file, or of stdin for ``-``. ``stdin`` is passed on to `read_error`."""
+    named = "stdin" if name == "-" else name
     try:
-        data = sys.stdin.buffer.read() if name == "-" else Path(name).read_bytes()
+        with nullcontext(sys.stdin.buffer) if name == "-" else Path(name).open("rb") as file:
+            data = read_document([file.read(MAX_DOCUMENT_BYTES + 1)], named)
     except OSError as error:
         raise read_error(name, error, stdin) from error
-    return decode_text(data, "stdin" if name == "-" else name)
+    return decode_text(data, named)
 
 
 def require_utf8(text: str, name: str) -> None:

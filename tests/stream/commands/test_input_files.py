@@ -7,9 +7,11 @@ import io
 import json
 import os
 import random
+import tracemalloc
 import zlib
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
+from unittest import mock
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -21,6 +23,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.limits import Limits
 from tocsin.stream.commands.support.inputs import reader, source
 from tocsin.stream.commands.support.inputs.reader import BadRecord, RecordReader, decode_record
+from tocsin.stream.common import text_files
 
 EVENTS = [
     {"flight": "B6 1016", "to": 'Zürich, "ZRH" [{', "delay": 75, "price": 1234.5, "zip": "007", "late": True},
@@ -113,6 +116,68 @@ def is_json(value):
     except ValueError:
         return False
     return True
+
+
+@pytest.mark.parametrize("size", [1, 3, 7, 64])
+def test_an_array_on_one_long_line_is_read_in_fragments(monkeypatch, size):
+    monkeypatch.setattr(source, "CHUNK_BYTES", size)
+    monkeypatch.setattr(source, "HEAD_BYTES", 4)
+    items = [{"a": '\\"],{\ufeff' * (n % 5), "b": [n, {"c": "\\"}]} for n in range(100)]
+    long = {"a": '\\"}, {"sku": 1}, ' * 100}
+    text = json.dumps([*items, long, *items], ensure_ascii=False)
+    records = list(RecordReader(io.BytesIO(f"{text}\n[{{}}]".encode()), Limits(record_bytes=80)))
+    assert [json.loads(record.value) for record in records if not record.problem] == [*items, *items, {}]
+    assert [record.place for record in records if record.problem] == ["item 101 (line 1)"]
+    assert records[-1].place == "item 202 (line 2)"
+
+
+@pytest.mark.parametrize(
+    ("start", "filler", "end", "outcome"),
+    [
+        ('{"n": 1}\n{"a": "', "x", '"}\n{"n": 2}', "line 2: the line has more than the 1,048,576 bytes"),
+        ('{"n": 1}\r', "x", '\r{"n": 2}', "line 2: the line has more than"),
+        ('[{"n": 1}, {"a": "', "x", '"}, {"n": 2}]', "item 2 (line 1): the item has more than"),
+        ('{"n": 1}\n#', "x", '{"n": 3}\n{"n": 2}', "line 2: JSON has no comments"),
+        ('{\n"a": "', "x", '"}', "does not end within limits.record_bytes"),
+        ("a,b\n1,2\n3,", "x", "\n", "line 3 has more than the 1,048,576 bytes"),
+        ('a,b\n1,2\n3,"', "x" * 1000 + '\n","', '"', "its row exceeds limits.record_bytes"),
+        ("<rss>", "x", "</rss>", "has more than 4 MiB"),
+    ],
+    ids=range(8),
+)
+def test_no_reader_holds_input_beyond_the_limit(monkeypatch, start, filler, end, outcome):
+    monkeypatch.setattr(text_files, "MAX_DOCUMENT_BYTES", 4 * 2**20)
+    monkeypatch.setattr(reader, "SAMPLE_BYTES", 2**20)
+    monkeypatch.setattr(source, "_INFLATE_BYTES", 256)
+    megabyte = gzip.compress(filler.encode() * (2**20 // len(filler)))
+    data = gzip.compress(start.encode()) + 40 * megabyte + gzip.compress(end.encode())
+    tracemalloc.start()
+    try:
+        events, errors = read(data, "x.csv" if start.startswith("a,b") else None)
+        assert events == [{"n": 1}, {"n": 2}]
+    except TocsinError as error:
+        errors = [str(error)]
+    finally:
+        peak = tracemalloc.get_traced_memory()[1]
+        tracemalloc.stop()
+    assert [outcome in error for error in errors] == [True], errors
+    assert peak < 20 * 2**20
+
+
+def test_a_huge_row_group_of_parquet_is_not_read():
+    file = io.BytesIO()
+    pq.write_table(pa.table({"a": ["x", "x" * 40 * 2**20, "y"]}), file, row_group_size=1)
+    events, (error,) = read(file.getvalue())
+    assert events == [{"a": "x"}, {"a": "y"}]
+    assert error.startswith("row 2: the row or its row group's average row has more than")
+
+
+def test_check_stops_reading_an_endless_filter_and_never_fails_with_the_code_for_no_match(monkeypatch):
+    result = in_process("check", "@/dev/zero", "-")
+    assert (result.exit_code, "has more than 64 MiB" in result.stderr) == (2, True)
+    for error in (MemoryError, ZeroDivisionError):
+        monkeypatch.setattr(reader, "Source", mock.Mock(side_effect=error))
+        assert in_process("check", "a = 1", "/dev/null").exit_code == 2
 
 
 def test_a_truncated_line_costs_only_itself():

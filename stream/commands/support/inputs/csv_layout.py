@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import re
+import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
@@ -34,19 +35,24 @@ class Header(NamedTuple):
     titles: int
 
 
-def read_rows(lines: Iterable[str], separator: str) -> Iterator[Row]:
+def read_rows(lines: Iterable[str], separator: str, longest: int = sys.maxsize) -> Iterator[Row]:
     """Yield the rows of a file, including the empty ones.
 
     Raises
     ------
     TocsinError
-        A quoted cell is not closed, so that it would take in the following rows.
+        A quoted cell is not closed, so that it would take in the following rows, or a row has more than ``longest``
+        characters.
     """
-    has_ended = False
+    has_ended, size = False, 0
 
     def watched() -> Iterator[str]:
-        nonlocal has_ended
-        yield from lines
+        nonlocal has_ended, size
+        for text in lines:
+            if size > longest:
+                raise csv.Error("its row exceeds limits.record_bytes")
+            size += len(text)
+            yield text
         has_ended = True
 
     # The strict mode would also reject a space after a closing quote.
@@ -57,7 +63,7 @@ def read_rows(lines: Iterable[str], separator: str) -> Iterator[Row]:
             if has_ended:
                 raise csv.Error("the input ends inside it")
             yield Row(line, [cell.strip() for cell in cells])
-            line = reader.line_num + 1
+            line, size = reader.line_num + 1, 0
     except csv.Error as error:
         raise TocsinError(f"line {line} has a cell that does not end ({error}); close its quotes") from None
 

@@ -13,7 +13,7 @@ import msgspec
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.inputs.csv_columns import AmbiguousCell, Column, decimal_sign, is_name
 from tocsin.stream.commands.support.inputs.csv_layout import LAYOUT_ROWS, Header, Row, find_header, read_rows
-from tocsin.stream.commands.support.inputs.source import Line, Record
+from tocsin.stream.commands.support.inputs.source import CHUNK_BYTES, Fragment, Line, Record, oversized
 from tocsin.stream.commands.support.options import print_message
 from tocsin.stream.common.wording import format_count
 
@@ -47,7 +47,7 @@ def csv_records(
         The columns that stay text, whatever they contain.
     """
     csv.field_size_limit(max(limit, csv.field_size_limit()))
-    rows = read_rows(decode_lines(chain(sample, rest or ())), separator)
+    rows = read_rows(decode_lines(_whole(chain(sample, rest or ()), limit)), separator, limit + CHUNK_BYTES)
     known: list[Row] = []
     for row in rows:
         known.append(row)
@@ -66,6 +66,14 @@ def csv_records(
             yield _record(row, columns)
     if total is not None:
         yield Record(f"line {total.line}", b"", "the last row looks like a total, not an event; remove it")
+
+
+def _whole(lines: Iterable[Line], limit: int) -> Iterator[Line]:
+    """Yield the lines up to one that is too long. Skipping that could leave a quoted cell open."""
+    for line in lines:
+        if isinstance(line, Fragment):
+            raise TocsinError(f"{oversized(f'line {line.number}', limit)}; shorten or remove it")
+        yield line
 
 
 def _check_header(header: Header, text_columns: Collection[str]) -> None:

@@ -13,7 +13,7 @@ from itertools import chain
 import msgspec
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.commands.support.inputs.source import Line, Record
+from tocsin.stream.commands.support.inputs.source import Fragment, Line, Record, oversized
 
 _TOKEN = re.compile(rb'"(?:[^"\\]++|\\.)*+(")?|[][{},]')
 _OPENERS = {b"}": b"{", b"]": b"["}
@@ -37,17 +37,22 @@ class JsonRecords:
         self._limit = limit
         self._is_json_lines = False  # whether the records so far suggest one per line
         self._items = 0
+        self._rejected_line = 0
 
     def __iter__(self) -> Iterator[Record]:
         has_arrays = None
         while (line := self._next()) is not None:
             text = line.text.strip()
             if _REMARK.match(text):
+                self._rejected_line = line.number
                 yield Record(f"line {line.number}", text, "JSON has no comments or code fences; remove the line")
                 continue
             has_arrays = starts_array(text) if has_arrays is None else has_arrays
             if has_arrays and starts_array(text):
                 yield from self._elements(line)
+            elif isinstance(line, Fragment):
+                self._rejected_line = line.number
+                yield Record(f"line {line.number}", b"", oversized("the line", self._limit))
             elif _is_json(text):
                 self._is_json_lines = True
                 yield Record(f"line {line.number}", text)
@@ -57,10 +62,12 @@ class JsonRecords:
     def _next(self, skipped: list[bytes] | None = None) -> Line | None:
         """Return the next line that is not blank, and add the blank ones to ``skipped``."""
         while (line := self._unread.pop() if self._unread else next(self._lines, None)) is not None:
+            if line.number == self._rejected_line:
+                continue
             if not line.text.isspace():
                 break
-            if skipped is not None:
-                skipped.append(line.text)
+            if skipped is not None and len(skipped) <= self._limit:
+                skipped.append(line.text[-2:])  # only the line end matters, for the line numbers in messages
         return line
 
     def _value(self, first: Line) -> Iterator[Record]:
@@ -103,29 +110,39 @@ class JsonRecords:
         stack: list[bytes] = []
         pieces: list[bytes] = []
         size, begins = 0, first.number
-        for number, text in chain([first], self._lines):
-            start = 0
+        open_string = b""  # restores the state of a string that the end of a fragment has cut
+        for line in chain([first], self._lines):
+            number, text, is_cut = line.number, open_string + line.text, isinstance(line, Fragment)
+            start, open_string = len(open_string), b""
             begins = begins if size else number
             for token in _TOKEN.finditer(text):
                 if not _follow(stack, token):
+                    if is_cut and token[0].startswith(b'"'):
+                        open_string = b'"' + text[token.end() :]  # which can only be half of an escape
+                        break
                     raise _broken_array(f"line {number} has an unclosed string or an unmatched bracket")
                 if token[0] == b"[" and len(stack) == 1:
                     start = token.end()
                 elif not stack or (token[0] == b"," and len(stack) == 1):
-                    if value := b"".join([*pieces, text[start : token.start()]]).strip():
-                        self._items += 1
-                        yield Record(f"item {self._items} (line {begins})", value)
+                    if size <= self._limit and (value := b"".join([*pieces, text[start : token.start()]]).strip()):
+                        yield self._item(begins, value)
                     pieces, size, begins, start = [], 0, number, token.end()
                 if not stack:
                     if text[start:].strip():
-                        self._unread.append(Line(number, text[start:]))
+                        self._unread.append(type(line)(number, text[start:]))
                     return
-            if size or text[start:].strip():
+            if size <= self._limit and (size or text[start:].strip()):
                 pieces.append(text[start:])
                 size += len(pieces[-1])
-            if size > self._limit:
+                if size > self._limit and is_cut:  # the rest of the item is scanned, but not kept
+                    yield self._item(begins, b"", oversized("the item", self._limit))
+            if size > self._limit and not is_cut:
                 raise _broken_array(f"the item at line {begins} does not end within limits.record_bytes")
         raise _broken_array(f"the array at line {first.number} is not closed")
+
+    def _item(self, line: int, value: bytes, problem: str = "") -> Record:
+        self._items += 1
+        return Record(f"item {self._items} (line {line})", value, problem)
 
 
 class _OpenValue:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import base64
+import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
+from itertools import repeat
 from typing import Any
 
 import msgspec
@@ -15,14 +17,17 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.commands.support.inputs.source import Record, Source
+from tocsin.stream.commands.support.inputs.source import Record, Source, oversized
 
-BATCH_ROWS = 1024
+BATCH_ROWS, BATCH_BYTES = 1024, 16 * 2**20
+
+EXPANSION = 16
+"""A row takes at most this many times the size of its JSON in Parquet or Arrow, where a digit can be a long number."""
 
 _encode = msgspec.json.Encoder(decimal_format="number", enc_hook=str).encode
 
 
-def parquet_records(source: Source) -> Iterator[Record]:
+def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record]:
     """Yield a record for each row. A pipe is copied to a temporary file first, because Parquet is read from its end."""
     with ExitStack() as stack:
         file: Any = source.file
@@ -32,14 +37,29 @@ def parquet_records(source: Source) -> Iterator[Record]:
         size, number = file.seek(0, 2), 0
         try:
             table = pq.ParquetFile(file, coerce_int96_timestamp_unit="us")
-            kind = pa.struct(table.schema_arrow)
-            for batch in table.iter_batches(BATCH_ROWS, use_threads=False):
-                for row in batch.to_pylist():
-                    number += 1
+            kind, total = pa.struct(table.schema_arrow), table.metadata.num_rows
+            for row in _rows(table, EXPANSION * limit + BATCH_BYTES):
+                number += 1
+                source.position = size * number // total
+                if row is None:
+                    yield Record(f"row {number}", b"", oversized("the row or its row group's average row", limit))
+                else:
                     yield Record(f"row {number}", _encode(_plain(row, kind)))
-                source.position = size * number // table.metadata.num_rows
         except (pa.ArrowException, OSError, OverflowError, ValueError) as error:
             raise TocsinError(f"cannot read {source.name} as Parquet: {error}; export the file again") from None
+
+
+def _rows(table: pq.ParquetFile, longest: int) -> Iterator[dict[str, Any] | None]:
+    """Yield each row. The rows of a group that has more than ``longest`` bytes per row are not read, and are None."""
+    for number in range(table.num_row_groups):
+        group = table.metadata.row_group(number)
+        row_bytes = 1 + group.total_byte_size // max(1, group.num_rows)
+        if row_bytes > longest:
+            yield from repeat(None, group.num_rows)
+            continue
+        count = max(1, min(BATCH_ROWS, BATCH_BYTES // row_bytes))
+        for batch in table.iter_batches(count, [number], use_threads=False):
+            yield from batch.to_pylist()
 
 
 def _plain(value: Any, kind: pa.DataType) -> Any:

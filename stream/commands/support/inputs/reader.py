@@ -15,8 +15,9 @@ from tocsin.stream.commands.support.feeds import read_feed, starts_feed
 from tocsin.stream.commands.support.inputs.csv_layout import find_separator
 from tocsin.stream.commands.support.inputs.csv_records import SAMPLE_LINES, csv_records, decode_lines
 from tocsin.stream.commands.support.inputs.json_records import JsonRecords, starts_array
-from tocsin.stream.commands.support.inputs.source import Line, Record, Source
+from tocsin.stream.commands.support.inputs.source import Fragment, Line, Record, Source
 from tocsin.stream.commands.support.json_lines import open_lines
+from tocsin.stream.common.text_files import read_document
 
 if TYPE_CHECKING:
     from tocsin.schemas.limits import Limits
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 
 SAMPLE_SECONDS: Final = 2.0
 """How long to collect lines from a pipe before deciding that they are CSV and inferring their types."""
+
+SAMPLE_BYTES: Final = 32 * 2**20
+"""The collected lines end after this many bytes."""
 
 _JSON_SUFFIXES: Final = (".json", ".jsonl", ".ndjson")
 _CSV_SUFFIXES: Final = (".csv", ".tsv")
@@ -79,29 +83,31 @@ class RecordReader:
             from tocsin.stream.commands.support.inputs.parquet_records import parquet_records
 
             self._select("a Parquet file", "row")
-            return parquet_records(source)
+            return parquet_records(source, self._limit)
         if starts_feed(source.head.lstrip()):
             self._select("XML", "item")
-            events = enumerate(read_feed(b"".join(source.chunks())), 1)
+            events = enumerate(read_feed(read_document(source.chunks(), self.name)), 1)
             return (Record(f"item {n}", json.dumps(event, ensure_ascii=False).encode()) for n, event in events)
-        return self._read_text(source.lines())
+        return self._read_text(source.lines(self._limit))
 
     def _read_text(self, lines: Iterator[Line]) -> Iterator[Record]:
         """Read JSON or CSV. Without a telling extension, input is CSV if it has columns and no line of JSON."""
         is_csv = self._source.suffix in _CSV_SUFFIXES
         sample: list[Line] = []
         has_text = has_ended = False
-        deadline = 0.0
+        deadline, size = 0.0, 0
         for line in lines:
             if line.text:
                 sample.append(line)
+                size += len(line.text)
             if not (is_csv and has_text) and (_JSON_START.match(line.text) or starts_array(line.text)):
                 self.unit = "item" if not has_text and starts_array(line.text) else "line"
                 return iter(JsonRecords(chain(sample, lines), self._limit))
             has_text = has_text or bool(line.text.strip())
             if len(sample) < 2:
                 deadline = monotonic() + SAMPLE_SECONDS
-            if len(sample) >= SAMPLE_LINES or (self._source.is_pipe and monotonic() > deadline):
+            is_full = len(sample) >= SAMPLE_LINES or size > SAMPLE_BYTES or isinstance(line, Fragment)
+            if is_full or (self._source.is_pipe and monotonic() > deadline):
                 break
         else:
             has_ended = True

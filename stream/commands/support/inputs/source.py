@@ -7,9 +7,10 @@ import io
 import os
 import select
 import stat
+import sys
 import zlib
 from collections.abc import Iterator
-from itertools import chain
+from itertools import chain, repeat
 from pathlib import PurePath
 from typing import BinaryIO, Final, NamedTuple
 
@@ -43,6 +44,12 @@ class Line(NamedTuple):
     text: bytes
 
 
+class Fragment(Line):
+    """A part of a line that is too long for a record. Unless the input ends, the next part has the same number."""
+
+    __slots__ = ()
+
+
 class Record(NamedTuple):
     """One record of a file.
 
@@ -59,6 +66,11 @@ class Record(NamedTuple):
     place: str
     value: bytes
     problem: str = ""
+
+
+def oversized(what: str, limit: int) -> str:
+    """Return the problem of a record that was not read to its end, such as ``the line``."""
+    return f"{what} has more than the {limit:,} bytes that are allowed (setting limits.record_bytes)"
 
 
 class Source:
@@ -98,12 +110,18 @@ class Source:
         """Return the content. It can be consumed only once."""
         return chain([self.head], self._rest)
 
-    def lines(self) -> Iterator[Line]:
-        """Yield the content as lines of UTF-8. Invalid UTF-8 is passed on, so that it costs only its own record."""
-        number = 0
-        for text in _split_lines(self._transcode(self.chunks())):
-            number += bool(text)
-            yield Line(number, text.removeprefix(codecs.BOM_UTF8))  # concatenated files have several marks
+    def lines(self, limit: int = sys.maxsize) -> Iterator[Line]:
+        """Yield the content as lines of UTF-8. Invalid UTF-8 is passed on, so that it costs only its own record.
+
+        A line that exceeds ``limit`` by more than `CHUNK_BYTES` may come in fragments, so that memory stays bounded.
+        """
+        number, is_inside_line = 0, False
+        for text, is_fragment in _split_lines(self._transcode(self.chunks()), limit + CHUNK_BYTES):
+            if text and not is_inside_line:
+                number += 1
+                text = text.removeprefix(codecs.BOM_UTF8)  # concatenated files have several marks
+            is_inside_line = is_fragment or (is_inside_line and not text)
+            yield Fragment(number, text) if is_fragment else Line(number, text)
 
     def _read(self) -> Iterator[bytes]:
         read = getattr(self.file, "read1", self.file.read)
@@ -166,15 +184,18 @@ def _split_head(chunks: Iterator[bytes]) -> tuple[bytes, Iterator[bytes]]:
     return head, chunks
 
 
-def _split_lines(chunks: Iterator[bytes]) -> Iterator[bytes]:
-    """Split at LF, CRLF and CR, and pass empty chunks on."""
-    pending: list[bytes] = []
+def _split_lines(chunks: Iterator[bytes], longest: int) -> Iterator[tuple[bytes, bool]]:
+    """Split at LF, CRLF and CR, and pass empty chunks on. Also yield whether the text was cut after ``longest``."""
+    pending = bytearray()
     for chunk in chunks:
-        pending.append(chunk)
+        pending += chunk
         if not chunk:
-            yield pending.pop()
-        elif b"\n" in chunk or b"\r" in chunk:
-            lines = b"".join(pending).splitlines(keepends=True)
-            pending = [] if chunk.endswith(b"\n") else [lines.pop()]  # a final CR may be half of a CRLF
-            yield from lines
-    yield from b"".join(pending).splitlines(keepends=True)
+            yield chunk, False
+        elif b"\n" in chunk or b"\r" in chunk or len(pending) > longest:
+            lines = bytes(pending).splitlines(keepends=True)
+            pending = bytearray(b"" if chunk.endswith(b"\n") else lines.pop())  # a final CR may be half of a CRLF
+            yield from zip(lines, repeat(False))
+            if len(pending) > longest and not pending.endswith(b"\r"):
+                yield bytes(pending), True
+                pending.clear()
+    yield from zip(bytes(pending).splitlines(keepends=True), repeat(False))
