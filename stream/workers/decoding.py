@@ -43,6 +43,8 @@ class Decoding(msgspec.Struct, frozen=True):
     registry_failure
         While the registry is unavailable, ``wait`` raises `RegistryUnavailable` and ``dead-letter`` raises
         `ValidationError`.
+    topic
+        The topic of the values, if their schemas are in a registry.
     """
 
     format: Format = "json"
@@ -50,6 +52,11 @@ class Decoding(msgspec.Struct, frozen=True):
     registry: tuple[tuple[str, str], ...] = ()
     limits: Limits = Limits()
     registry_failure: RegistryFailure = "wait"
+    topic: str | None = None
+
+    def of_topic(self, topic: str) -> Decoding:
+        """Return the parameters for one topic. Only the formats of a registry need a decoder for each topic."""
+        return msgspec.structs.replace(self, topic=topic) if self.format.endswith("_registry") else self
 
 
 EventDecoder = Callable[..., Event]
@@ -143,7 +150,7 @@ def _registry(decoding: Decoding) -> Registry | None:
         return None
     from tocsin.stream.workers.registry import RegistryClient
 
-    return RegistryClient(dict(decoding.registry))
+    return RegistryClient(dict(decoding.registry), decoding.topic)
 
 
 def _with_registry_policy(decoding: Decoding, decode: Callable[Parameters, Decoded]) -> Callable[Parameters, Decoded]:

@@ -129,7 +129,8 @@ class _Records:
 
     def __init__(self, task: MatchTask, batch: pa.RecordBatch) -> None:
         self._task, self._batch = task, batch
-        self._decode = event_decoder(task.decoding)
+        self._decoding = task.decoding.of_topic(task.topic)
+        self._decode = event_decoder(self._decoding)
         self._opaque: list[int] = []
         self.headers = BatchHeaders(batch)
         self._schema_headers = (
@@ -142,7 +143,7 @@ class _Records:
 
     def scans(self) -> Iterator[tuple[Scanner, Int64s, int]]:
         """Yield each scanner that applies, its rows, and the length of their prefix."""
-        decoding = self._task.decoding
+        decoding = self._decoding
         rows = np.flatnonzero(self._has_value & (self.millis >= GREGORIAN_MILLIS) & (self.millis <= LAST_MILLIS))
         if decoding.format == "json":
             yield JSON_SCANNER, rows, 0

@@ -166,7 +166,7 @@ def _ids_by_shard(ids: Iterable[str], shards: int) -> list[list[str]]:
 
 def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> Iterator[pa.RecordBatch]:
     """Decode a batch into ``changes`` and yield its dead letters."""
-    decode, engine = subscription_decoder(task.decoding), engine_named(task.engine)
+    decode, engine = subscription_decoder(task.decoding.of_topic(task.topic)), engine_named(task.engine)
     letters, reread = list[DeadLetter](), list[DeadLetter]()
     columns = [batch.column(name).to_pylist() for name in ("key", "value", "partition", "offset")]
     timestamps = batch.column("millis").to_pylist() if "millis" in batch.column_names else [-1] * batch.num_rows

@@ -39,6 +39,9 @@ class RegistryClient:
     ----------
     properties
         Properties of confluent-kafka's ``SchemaRegistryClient``, as strings.
+    topic
+        The topic whose records are decoded. A schema id is unique only within a context of the registry, and the
+        registry finds the context by the topic's subject.
 
     Raises
     ------
@@ -46,7 +49,7 @@ class RegistryClient:
         A property is unknown or has an invalid value.
     """
 
-    def __init__(self, properties: Mapping[str, str]) -> None:
+    def __init__(self, properties: Mapping[str, str], topic: str | None = None) -> None:
         from confluent_kafka.schema_registry import SchemaRegistryClient  # slow to import, and few jobs need it
 
         given = DEFAULTS | dict(properties)
@@ -55,11 +58,20 @@ class RegistryClient:
             self._client = SchemaRegistryClient.new_client(typed)
         except (ValueError, TypeError, KeyError, OSError) as error:
             raise TocsinError(f"invalid property in [registry]: {error}") from error
+        self._subject = None if topic is None else f"{topic}-value"
         self._failure: Exception | None = None
         self._failed_at = 0.0
 
     def get_schema(self, schema_id: int, *, fmt: str | None = None) -> Any:
         """Return the schema registered under an id."""
+        if self._subject is not None:
+            try:
+                return self._request(lambda: self._client.get_schema(schema_id, self._subject, fmt=fmt))
+            except Exception as error:
+                # Producers can name their subjects differently, and the job may have no rights on this one.
+                if not (is_not_found(error) or _is_denial(error)):
+                    raise
+                self._failure = None
         return self._request(lambda: self._client.get_schema(schema_id, fmt=fmt))
 
     def get_schema_by_guid(self, guid: str, *, fmt: str | None = None) -> Any:
@@ -112,6 +124,10 @@ class RegistryClient:
             if not (is_not_found(error) or _is_rejection(error)):
                 self._failure, self._failed_at = error, time.monotonic()
             raise
+
+
+def _is_denial(error: Exception) -> bool:
+    return getattr(error, "http_status_code", None) == 403
 
 
 def _is_rejection(error: Exception) -> bool:

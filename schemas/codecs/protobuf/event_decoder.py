@@ -33,6 +33,9 @@ MessageClasses = dict[tuple[int, ...], Any]
 
 MAX_INDEXES = 100
 
+EARLIER_NAMES = {"confluent/type/decimal.proto": "confluent/types/decimal.proto"}
+"""The names under which older versions of confluent-kafka load the registry's standard files."""
+
 
 class ProtobufEventDecoder:
     """Decodes events that a schema registry's Protobuf serializer has written."""
@@ -111,11 +114,18 @@ def _add_file(pool: Any, file: Any, references: dict[str, Any]) -> Any:
     with suppress(KeyError):
         return pool.FindFileByName(file.name)
     for name in file.dependency:
-        imported = references.get(name)
-        if imported is None:
-            imported = FileDescriptorProto.FromString(descriptor_pool.Default().FindFileByName(name).serialized_pb)
-        _add_file(pool, imported, references)
+        _add_file(pool, references[name] if name in references else _standard_file(name), references)
     return pool.AddSerializedFile(file.SerializeToString())
+
+
+def _standard_file(name: str) -> Any:
+    try:
+        loaded = descriptor_pool.Default().FindFileByName(name)
+    except KeyError:
+        loaded = descriptor_pool.Default().FindFileByName(EARLIER_NAMES.get(name, name))
+    file = FileDescriptorProto.FromString(loaded.serialized_pb)
+    file.name = name
+    return file
 
 
 def _classes_by_indexes(declared: Iterable[Any], by_name: Any, outer: tuple[int, ...]) -> MessageClasses:

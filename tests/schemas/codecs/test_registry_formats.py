@@ -1,5 +1,6 @@
 """Records of confluent-kafka's serializers: Protobuf, schema ids in headers, and a format setting that is wrong."""
 
+import base64
 import json
 import random
 import sys
@@ -74,6 +75,23 @@ def serialized(registry, message, in_header=False):
         serializer = ProtobufSerializer(type(message), registry, options)
     context = SerializationContext("events", MessageField.VALUE, [])
     return serializer(message, context), dict(context.headers).get(SCHEMA_HEADER)
+
+
+@pytest.mark.parametrize("is_old_client", [False, True])
+def test_a_decimal_is_read_under_the_name_that_registries_give_its_file(registry, monkeypatch, is_old_client):
+    """confluent-kafka 2.13 has that file under another name."""
+    decimal = descriptor_pool.Default().FindMessageTypeByName("confluent.type.Decimal").file
+    file = descriptor_pb2.FileDescriptorProto.FromString(decimal.serialized_pb)
+    if is_old_client:
+        pool, file.name = descriptor_pool.DescriptorPool(), "confluent/types/decimal.proto"
+        pool.Add(file)
+        monkeypatch.setattr(descriptor_pool, "Default", lambda: pool)
+    text = """dependency: "confluent/type/decimal.proto"
+    message_type { name: "Price" field { name: "amount" number: 1 type_name: ".confluent.type.Decimal" } }"""
+    schema = base64.b64encode(text_format.Parse(text, descriptor_pb2.FileDescriptorProto()).SerializeToString())
+    id_ = registry.register_schema("prices-value", Schema(schema.decode(), "PROTOBUF"))
+    value = add_registry_prefix(id_, bytes.fromhex("00 0a06 0a0207cf 1802"))  # 1999, with the scale 2
+    assert ProtobufEventDecoder(registry).decode(value).document() == {"amount": 19.99}
 
 
 def order():

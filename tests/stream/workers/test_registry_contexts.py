@@ -1,0 +1,56 @@
+"""A schema id is unique only within a context of the registry, which the topic's subject selects."""
+
+import json
+import threading
+from http.server import ThreadingHTTPServer
+from urllib.parse import parse_qs, urlsplit
+
+import msgspec
+import pyarrow as pa
+import pytest
+
+from tests.e2e.registry import RegistryHandler
+from tests.stream.workers.test_shard_tasks import index_of, output
+from tests.support.schemas.avro_records import body, record_of
+from tests.support.stream.worker_records import records
+from tocsin.schemas.codecs.avro_codec import add_registry_prefix
+from tocsin.stream.workers import rows
+from tocsin.stream.workers.decoding import Decoding, event_decoder
+from tocsin.stream.workers.topic_dispatch import match_by_topic
+
+SCHEMAS = {None: "usual", "one-value": "b", "two-value": "other"}
+"""The only field of schema 1, by subject."""
+
+VALUE = add_registry_prefix(1, body(record_of(("b", "long")), {"b": 9}))
+
+
+class Contexts(RegistryHandler):
+    def found(self, path):
+        [subject] = parse_qs(urlsplit(path).query).get("subject", [None])
+        if subject == "denied-value":
+            return 403, {"error_code": 40301, "message": "User is denied operation Read"}
+        if subject not in SCHEMAS:
+            return 404, {"error_code": 40403, "message": "Schema not found"}
+        return 200, {"schema": json.dumps(record_of((SCHEMAS[subject], "long")))}
+
+
+@pytest.fixture(scope="module")
+def decoding():
+    with ThreadingHTTPServer(("127.0.0.1", 0), Contexts) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield Decoding("avro_registry", registry=(("url", f"http://127.0.0.1:{server.server_port}"),))
+        server.shutdown()
+
+
+@pytest.mark.parametrize(
+    ("topic", "field"), [("one", "b"), ("two", "other"), ("unnamed", "usual"), ("denied", "usual")]
+)
+def test_the_topics_subject_is_tried_before_the_default_context(decoding, topic, field):
+    assert event_decoder(decoding.of_topic(topic))(VALUE, 0).attributes == {field: (9,)}
+
+
+def test_a_task_decodes_each_topic_in_its_own_context(decoding, tmp_path):
+    task = msgspec.structs.replace(index_of(tmp_path, 1), topic="one,two", decoding=decoding)
+    for topic, kinds in (("one", {rows.NOTIFICATION}), ("two", set())):
+        batch = records((b"k", VALUE)).append_column("topic", pa.array([topic]))
+        assert {kind for kind, _, _ in output(list(match_by_topic(task, iter([batch]))))} == kinds
