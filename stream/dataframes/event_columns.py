@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 
+from pyspark.errors import AnalysisException
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as sf
 from pyspark.sql import types as st
@@ -19,6 +22,8 @@ JSON_OPTIONS = {
     "ignoreNullFields": "false",
 }
 
+_PLAIN_KEYS = st.StringType, st.NumericType, st.BooleanType
+
 
 def event_json(events: DataFrame, json: str | Column | None, columns: Sequence[str] | None) -> Column:
     """Return a binary column with each event as JSON. The arguments are those of `tocsin.spark.match`."""
@@ -28,9 +33,18 @@ def event_json(events: DataFrame, json: str | Column | None, columns: Sequence[s
         return _typed(events, json, "json", ("string", "binary"), "convert it with to_json").cast("binary")
     if isinstance(columns, str):
         raise TypeError(f"columns must be a list of names, such as [{columns!r}]")
-    fields = events.schema.fields if columns is None else events.select(*map(_named, columns)).schema.fields
-    row = sf.struct(*(_finite(_named(field.name), field.dataType).alias(field.name) for field in fields))
-    return sf.to_json(row, JSON_OPTIONS).cast("binary")
+    with _unambiguous_names():
+        schema = events.schema if columns is None else events.select(*map(_named, dict.fromkeys(columns))).schema
+        text = sf.to_json(_json_struct(schema, _named), JSON_OPTIONS).cast("binary")
+        _ = events.select(text).schema  # Spark Connect would otherwise resolve the names only when the query runs
+    return text
+
+
+def require_distinct(names: Sequence[str], owner: str) -> None:
+    """Raise `TocsinError` if a column or field name occurs twice, as it can after a join."""
+    for name, count in Counter(names).items():
+        if count > 1:
+            raise TocsinError(f"{owner} have {count} columns or fields named {name!r:.80}; rename or drop all but one")
 
 
 def event_time(events: DataFrame, time: str | Column | None) -> Column:
@@ -42,10 +56,25 @@ def event_time(events: DataFrame, time: str | Column | None) -> Column:
 
 def _typed(events: DataFrame, given: str | Column, argument: str, kinds: Sequence[str], remedy: str) -> Column:
     column = sf.col(given) if isinstance(given, str) else given
-    kind = events.select(column).schema.fields[0].dataType.typeName()
+    with _unambiguous_names():
+        kind = events.select(column).schema.fields[0].dataType.typeName()
     if kind not in kinds:
         raise TocsinError(f"the {argument} column has the type {kind}, not {' or '.join(kinds)}; {remedy}")
     return column
+
+
+@contextmanager
+def _unambiguous_names() -> Iterator[None]:
+    try:
+        yield
+    except AnalysisException as error:
+        if not (error.getCondition() or "").startswith("AMBIGUOUS_"):
+            raise
+        parameters = error.getMessageParameters() or {}
+        name = parameters.get("name") or parameters.get("field") or "the same"
+        raise TocsinError(
+            f"the events have several columns or fields named {name:.80}, ignoring case; rename or drop all but one"
+        ) from error
 
 
 def _named(name: str) -> Column:
@@ -53,27 +82,41 @@ def _named(name: str) -> Column:
     return sf.col(f"`{name.replace('`', '``')}`")
 
 
-def _finite(value: Column, kind: st.DataType) -> Column:
-    """Replace NaN and infinities with null at any depth, because Spark would write them as strings."""
-    if not _has_floats(kind):
+def _json_struct(kind: st.StructType, column: Callable[[str], Column]) -> Column:
+    require_distinct(kind.names, "the events")
+    return sf.struct(*(_json_value(column(field.name), field.dataType).alias(field.name) for field in kind.fields))
+
+
+def _json_value(value: Column, kind: st.DataType) -> Column:
+    """Prepare a value for ``to_json``, at any depth.
+
+    That would write NaN and infinities as strings, and the keys of maps in their internal form, such as day numbers.
+    """
+    if _is_plain(kind):
         return value
     match kind:
         case st.StructType():
-            fields = (_finite(value[field.name], field.dataType).alias(field.name) for field in kind.fields)
-            return sf.when(value.isNotNull(), sf.struct(*fields))
+            return sf.when(value.isNotNull(), _json_struct(kind, value.getField))
         case st.ArrayType():
-            return sf.transform(value, lambda element: _finite(element, kind.elementType))
+            return sf.transform(value, lambda element: _json_value(element, kind.elementType))
         case st.MapType():
-            return sf.transform_values(value, lambda _, entry: _finite(entry, kind.valueType))
+            if not isinstance(kind.keyType, _PLAIN_KEYS):
+                value = sf.transform_keys(value, lambda key, _: _json_text(key))
+            return sf.transform_values(value, lambda _, entry: _json_value(entry, kind.valueType))
     return sf.when(sf.abs(value) < math.inf, value)  # in Spark, NaN is greater than infinity
 
 
-def _has_floats(kind: st.DataType) -> bool:
+def _json_text(key: Column) -> Column:
+    """Return the text that a key would have as a value."""
+    return sf.get_json_object(sf.to_json(sf.struct(key.alias("key")), JSON_OPTIONS), "$.key")
+
+
+def _is_plain(kind: st.DataType) -> bool:
     match kind:
         case st.StructType():
-            return any(_has_floats(field.dataType) for field in kind.fields)
+            return len(set(kind.names)) == len(kind) and all(_is_plain(field.dataType) for field in kind.fields)
         case st.ArrayType():
-            return _has_floats(kind.elementType)
+            return _is_plain(kind.elementType)
         case st.MapType():
-            return _has_floats(kind.valueType)
-    return isinstance(kind, st.FloatType | st.DoubleType)
+            return isinstance(kind.keyType, _PLAIN_KEYS) and _is_plain(kind.valueType)
+    return not isinstance(kind, st.FloatType | st.DoubleType)

@@ -8,11 +8,20 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from os import PathLike
 from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
 
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+CONNECT_BYTES = 100 * 2**20
+"""The largest copy that travels inside a query of Spark Connect, whose messages are limited to 128 MiB."""
 
 OPEN_INDEXES = 4
 """The number of copies, and of directories, that a worker keeps open between tasks."""
@@ -27,11 +36,14 @@ class IndexSource:
     name
         The address of an index directory, or a unique name for a copy.
     files
-        The content of each file of a copy, by relative path. It is empty for a directory.
+        The content of each file of a copy, by relative path. It is empty for a directory and for an artifact.
+    is_artifact
+        Whether the copy is the session's artifact with this name.
     """
 
     name: str
     files: dict[str, bytes] = field(default_factory=dict, compare=False, repr=False)
+    is_artifact: bool = False
 
     @classmethod
     def of(cls, subscriptions: Matcher | AnyPath) -> IndexSource:
@@ -51,9 +63,20 @@ class IndexSource:
         IndexLoader(address).load()
         return cls(address)
 
+    def for_session(self, spark: SparkSession) -> IndexSource:
+        """Upload a copy that is too large for a query of this session, and return the source that refers to it."""
+        is_connect = type(spark).__module__.startswith("pyspark.sql.connect")
+        if not is_connect or sum(map(len, self.files.values())) <= CONNECT_BYTES:
+            return self
+        with tempfile.TemporaryDirectory(prefix="tocsin-") as folder:
+            file = Path(folder, self.name)
+            file.write_bytes(msgspec.msgpack.encode(self.files))
+            spark.addArtifact(str(file), file=True)
+        return IndexSource(self.name, is_artifact=True)
+
     def open(self) -> Snapshot:
         """Return the copy, or the latest version of the directory."""
-        return _open_copy(self) if self.files else _loader(self.name).load().snapshot()
+        return _open_copy(self) if self.files or self.is_artifact else _loader(self.name).load().snapshot()
 
 
 @lru_cache(OPEN_INDEXES)
@@ -64,8 +87,13 @@ def _loader(address: str) -> IndexLoader:
 @lru_cache(OPEN_INDEXES)
 def _open_copy(source: IndexSource) -> Snapshot:
     """Open a copy through temporary files. Memory maps outlive their files, so a killed worker leaves none behind."""
+    files = source.files
+    if source.is_artifact:
+        from pyspark import SparkFiles
+
+        files = msgspec.msgpack.decode(Path(SparkFiles.get(source.name)).read_bytes())
     with tempfile.TemporaryDirectory(prefix="tocsin-") as folder:
-        for name, content in source.files.items():
+        for name, content in files.items():
             path = Path(folder, name)
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(content)

@@ -73,7 +73,7 @@ def match(
     limit = to_top(top)
     if isinstance(subscriptions, DataFrame):
         subscriptions = build_matcher(subscriptions, limits, on_error)
-    matcher = RowMatcher(IndexSource.of(subscriptions), limit, limits, analyser())
+    matcher = RowMatcher(IndexSource.of(subscriptions).for_session(events.sparkSession), limit, limits, analyser())
 
     def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array]]) -> Iterator[pa.Array]:
         return matcher.match_batches(batches)

@@ -12,7 +12,7 @@ from pyspark.sql import functions as sf
 from tocsin.index.api.matcher import Matcher
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import Limits
-from tocsin.stream.dataframes.event_columns import JSON_OPTIONS
+from tocsin.stream.dataframes.event_columns import JSON_OPTIONS, require_distinct
 
 ErrorHandler = Callable[[str, ValidationError], object]
 
@@ -47,6 +47,7 @@ def _check_columns(subscriptions: DataFrame) -> None:
             "follow its changes"
         )
     names = subscriptions.columns
+    require_distinct(names, "the subscriptions")
     # An ignored column could be a misspelt not_after, and the subscription would never expire.
     unknown = [name for name in names if name not in ("id", *FIELDS)]
     if unknown or "id" not in names or not set(names).intersection(CONDITIONS):

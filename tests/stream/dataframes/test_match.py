@@ -60,6 +60,12 @@ def test_spark_types_mean_what_the_page_states(spark):
         "`x.y` double": (1.5, "x.y = 1.5"),
         "legs array<struct<km: double>>": ([(nan,), (-math.inf,), None, (2.0,)], "legs.km equals (2)"),
         "m map<string, float>": ({"k": nan, "j": 1.0}, "m.k not exists and m.j = 1"),
+        "days array<map<date, double>>": ([{date(2026, 5, 1): 2.0}], "`days.2026-05-01` = 2"),
+        "at map<timestamp, int>": (
+            {datetime(2026, 5, 1, 8, tzinfo=UTC): 3},
+            "`at.2026-05-01T08:00:00.000000Z` = 3",
+        ),
+        "numbers map<int, int>": ({7: 4}, "`numbers.7` = 4"),
     }
     frame = spark.createDataFrame([tuple(value for value, _ in cases.values())], ", ".join(cases))
     zone = spark.conf.get("spark.sql.session.timeZone")
@@ -107,11 +113,19 @@ def test_subscription_columns_are_record_fields_and_invalid_rows_are_reported(sp
 def test_unsuitable_arguments_are_rejected_before_the_query_runs(spark, tmp_path):
     events, matcher = spark.range(1), tocsin.Matcher()
     valid = spark.range(2).selectExpr("id", "'a = 1' AS filter")
+    twice = events.crossJoin(spark.range(1))
+    assert ids(match(twice.withColumn("a", sf.lit(1)), valid, columns=["a", "a"])) == [["0", "1"]]
     for message, call in {
         "already have a column 'Matches'": lambda: match(events.withColumn("Matches", sf.lit(1)), matcher),
         "json column has the type long": lambda: match(events, matcher, json="id"),
         "time column has the type long": lambda: match(events, matcher, time="id"),
         "only one of them": lambda: match(events, matcher, json="id", columns=["id"]),
+        "2 columns or fields named 'id'": lambda: match(twice, matcher),
+        "fields named `id`": lambda: match(twice, matcher, columns=["id"]),
+        "fields named `id`, ignoring case": lambda: match(twice.toDF("id", "ID"), matcher),
+        "events have several columns": lambda: match(twice, matcher, json="id"),
+        "2 columns or fields named 'a'": lambda: match(events.selectExpr("struct(1 AS a, 2 AS a) AS s"), matcher),
+        "subscriptions have 2 columns": lambda: match(events, valid.select("*", "filter")),
         "top must be from 1": lambda: match(events, matcher, top=0),
         "there is no index in": lambda: match(events, tmp_path),
         "columns id, filter, not_afer; select": lambda: match(events, valid.withColumn("not_afer", sf.lit(1))),
