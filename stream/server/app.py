@@ -17,7 +17,7 @@ from starlette.types import ASGIApp
 from tocsin._distribution import VERSION
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.results import WaitTimeout
-from tocsin.stream.server import job_routes, matching_routes, subscription_routes
+from tocsin.stream.server import event_routes, job_routes, matching_routes, subscription_routes
 from tocsin.stream.server.access import Access
 from tocsin.stream.server.backend import Backend
 from tocsin.stream.server.guard import Guard
@@ -50,9 +50,10 @@ def create_app(backend: Backend, access: Access) -> ASGIApp:
     )
     app.state.backend = backend
     app.state.running = Counter()
-    for routes in (subscription_routes, matching_routes, job_routes):
+    for routes in (subscription_routes, event_routes, matching_routes, job_routes):
         app.include_router(routes.router, prefix="/api")
     app.add_route("/", lambda _: FileResponse(CONSOLE / "index.html"), include_in_schema=False)
+    app.add_route("/docs", lambda _: FileResponse(CONSOLE / "reference.html"), include_in_schema=False)
     app.add_route("/healthz", _report_health, include_in_schema=False)
     app.mount("/console", StaticFiles(directory=CONSOLE))
     for kind in (RequestError, TocsinError, RequestValidationError, HTTPException, Exception):
@@ -80,7 +81,7 @@ async def _error_response(request: Request, error: Exception) -> Response:
         case TocsinError():
             return RequestError(HTTPStatus.SERVICE_UNAVAILABLE, "unavailable", str(error)).response
         case HTTPException():
-            message = f"there is no route {request.method} {request.scope['path']!r:.80}; see /openapi.json"
+            message = f"there is no route {request.method} {request.scope['path']!r:.80}; see /docs"
             return RequestError(HTTPStatus(error.status_code), "request.route", message, error.headers).response
     message = "this is a bug in Tocsin; please report it with the stack trace from the server's log"
     return RequestError(HTTPStatus.INTERNAL_SERVER_ERROR, "internal", message).response

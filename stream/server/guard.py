@@ -60,7 +60,7 @@ class Guard:
             message = f"this server does not answer to the host {host!r:.80}; use its address, or add --allow-host"
             raise RequestError(HTTPStatus.FORBIDDEN, "request.host", message)
         # The console's files and the API's description hold no data, and a browser cannot send a token for them.
-        is_public = path in ("/", "/healthz", "/openapi.json") or path.startswith("/console/")
+        is_public = path in ("/", "/docs", "/healthz", "/openapi.json") or path.startswith("/console/")
         # Browsers send no Origin for an image or a link, but they do tell where the request came from.
         site = headers.get("sec-fetch-site")
         is_embedded = not is_public and site in ("cross-site", "same-site")

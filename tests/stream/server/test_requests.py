@@ -87,7 +87,7 @@ def test_match_without_an_index_is_unavailable(overrides, tmp_path):
         ("GET", "/api/notifications?rate=nan", None, (422, "request.invalid")),
         ("GET", "/api/match", None, (405, "request.route")),
         ("GET", "/console/../app.py", None, (404, "request.route")),
-        ("GET", "/docs", None, (404, "request.route")),
+        ("GET", "/redoc", None, (404, "request.route")),
     ],
     ids=lambda value: str(value)[:30],
 )
@@ -187,7 +187,7 @@ def test_the_console_loads_nothing_from_elsewhere_and_cannot_parse_markup(api):
 
 def test_the_description_covers_every_route_and_resolves_its_references(api, routes):
     document = api("GET", "/openapi.json").body
-    assert len(routes) == 13
+    assert len(routes) == 14
     assert set(re.findall(r"#/components/schemas/(\w+)", json.dumps(document))) == set(
         document["components"]["schemas"]
     )

@@ -1,0 +1,25 @@
+"""The route that publishes events."""
+
+from http import HTTPStatus
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Query, Response
+
+from tocsin.stream.client.results import Receipt
+from tocsin.stream.server.backend import BackendParameter
+from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, json_response
+
+router = APIRouter(tags=["events"])
+
+
+@router.post("/events", **SCHEMAS.route(Receipt, dict[str, Any]))
+def publish_event(
+    backend: BackendParameter,
+    body: Body,
+    key: Annotated[str | None, Query(description="The record's key. Events with one key stay in order.")] = None,
+) -> Response:
+    """Validate the event in the body and send it to the first of ``topics.events``. Returns its position there."""
+    if (format_ := backend.settings.events.format) != "json":
+        message = f"this route writes JSON, but events.format is {format_}; use a Kafka producer for that format"
+        raise RequestError(HTTPStatus.CONFLICT, "request.format", message)
+    return json_response(backend.client.publish(body, key=key))
