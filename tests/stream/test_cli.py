@@ -8,7 +8,7 @@ import sys
 
 import typer.main
 
-from tests.support.stream.console import ESCAPE, TOCSIN, tocsin, together
+from tests.support.stream.console import ESCAPE, TOCSIN, run_command, run_each, tocsin
 from tocsin.stream.command_table import app
 
 COMMANDS = sorted(typer.main.get_command(app).commands)  # type: ignore[attr-defined]
@@ -23,7 +23,7 @@ def test_the_commands_of_the_documentation_exist() -> None:
 
 
 def test_each_help_has_an_example_and_no_colour_codes_in_a_pipe() -> None:
-    for call, result in together([command, "--help"] for command in COMMANDS):
+    for call, result in run_each([command, "--help"] for command in COMMANDS):
         assert result.returncode == 0, call
         assert f"tocsin {call.split()[0]}" in result.stdout.split("Example", 1)[1], call
         assert ESCAPE not in result.stdout, call
@@ -49,11 +49,11 @@ def test_help_and_settings_import_nothing_heavy() -> None:
 
 def test_help_is_wrapped_by_the_width_of_the_terminal_alone() -> None:
     for width in ("70", "300"):
-        shown = [line.strip() for line in tocsin("index", "import", "--help", COLUMNS=width).stdout.splitlines()]
+        shown = [line.strip() for line in run_command("index", "import", "--help", COLUMNS=width).stdout.splitlines()]
         about = shown[shown.index(next(line for line in shown if line.startswith("Each record is"))) :]
         paragraph = about[: about.index("")]
         assert len(paragraph) == 1 if width == "300" else all(len(line) > 50 for line in paragraph[:-1])
-    assert " ID [FILTER]" in tocsin("subscribe", "--help").stdout.replace("{ID}", "ID")
+    assert " ID [FILTER]" in run_command("subscribe", "--help").stdout.replace("{ID}", "ID")
 
 
 def test_a_closed_pipe_ends_a_command_quietly() -> None:

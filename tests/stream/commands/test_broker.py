@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 from tests.support.stream.command_line import PATIENCE, CommandLine
+from tests.support.stream.console import tocsin
 
 
 def test_each_command_reports_an_unreachable_broker_in_one_line() -> None:
@@ -35,7 +36,7 @@ def test_the_broker_command_serves_until_sigterm(tmp_path: Path) -> None:
     address = process.stdout.readline().decode().strip()
     line.environment["TOCSIN_KAFKA__BOOTSTRAP_SERVERS"] = address
     assert line("topics").returncode == 0
-    taken = line("broker", "--port", address.rpartition(":")[2], "--data", str(tmp_path / "other"))
+    taken = tocsin("broker", "--port", address.rpartition(":")[2], "--data", str(tmp_path / "other"))
     assert taken.returncode == 1
     assert "is in use" in taken.stderr
     process.send_signal(signal.SIGTERM)

@@ -7,43 +7,43 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.stream.console import tocsin, together
+from tests.support.stream.console import run_command, run_each, tocsin
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.commands.support.options import show_error_position
 
 
 def test_check_exits_with_0_for_a_match_and_prints_the_score(plain_event: str) -> None:
-    result = tocsin("check", "origin in ('JFK'^0.5, 'LGA') and carrier in ('B6', 'AA'^2)", plain_event)
+    result = run_command("check", "origin in ('JFK'^0.5, 'LGA') and carrier in ('B6', 'AA'^2)", plain_event)
     assert (result.returncode, result.stdout) == (0, "match, score 3.5\n")
 
 
 def test_check_supports_the_partial_modes(plain_event: str) -> None:
     call = ["check", "origin = 'JFK'^0.7 and price > 1e9^0.3", plain_event, "--mode", "threshold", "--threshold"]
-    found = together([[*call, "0.7"], [*call, "0.71"], [*call[:3], "--mode", "relaxed"], [*call, "2"], call[:3]])
+    found = run_each([[*call, "0.7"], [*call, "0.71"], [*call[:3], "--mode", "relaxed"], [*call, "2"], call[:3]])
     answers = [(result.returncode, result.stdout) for _, result in found]
     assert answers[:3] == [(0, "match, score 0.7\n"), (1, "no match\n"), (0, "match, score 0.7\n")]
     assert answers[3:] == [(2, ""), (2, "")]
 
 
 def test_check_exits_with_1_for_no_match(plain_event: str) -> None:
-    result = tocsin("check", "origin = 'EWR'", plain_event)
+    result = run_command("check", "origin = 'EWR'", plain_event)
     assert (result.returncode, result.stdout, result.stderr) == (1, "no match\n", "")
 
 
 def test_check_takes_a_tree_and_an_event_from_stdin() -> None:
     tree = '{"op": "range", "attribute": "price", "ge": 5, "lt": 10}'
-    assert tocsin("check", tree, "-", stdin='{"price": 7}').returncode == 0
-    assert tocsin("check", tree, "-", stdin='{"price": 10}').returncode == 1
+    assert run_command("check", tree, "-", stdin='{"price": 7}').returncode == 0
+    assert run_command("check", tree, "-", stdin='{"price": 10}').returncode == 1
 
 
 def test_check_takes_a_long_filter_from_a_file(plain_event: str, tmp_path: Path) -> None:
     file = tmp_path / "filter.txt"
     file.write_text("origin = 'JFK'\n  and dep_delay > 60\n")
-    assert tocsin("check", f"@{file}", plain_event).returncode == 0
+    assert run_command("check", f"@{file}", plain_event).returncode == 0
 
 
 def test_explain_shows_the_result_of_each_predicate(plain_event: str) -> None:
-    result = tocsin("check", "origin = 'JFK' and not (dep_delay > 90 or gate exists)", plain_event, "--explain")
+    result = run_command("check", "origin = 'JFK' and not (dep_delay > 90 or gate exists)", plain_event, "--explain")
     assert result.returncode == 0
     lines = [line.split(maxsplit=1) for line in result.stdout.splitlines()[1:]]
     assert [truth for truth, _ in lines] == ["true", "false", "false"]
@@ -53,7 +53,7 @@ def test_explain_shows_the_result_of_each_predicate(plain_event: str) -> None:
 
 
 def test_explain_shows_the_values_that_a_predicate_on_a_function_sees(plain_event: str) -> None:
-    result = tocsin(
+    result = run_command(
         "check", "dep_delay % 10 = 5 and length(carrier) > 2 and lower(gate) = 'a'", plain_event, "--explain"
     )
     assert result.stdout.splitlines()[1:] == [
@@ -65,7 +65,7 @@ def test_explain_shows_the_values_that_a_predicate_on_a_function_sees(plain_even
 
 def test_explain_prints_values_in_filter_syntax() -> None:
     event = '{"on": true, "city": ["O\'Hare", "a\\u001b"], "n": -0.5}'
-    result = tocsin("check", "on = 'true' or city = '' or n = ''", "-", "--explain", stdin=event)
+    result = run_command("check", "on = 'true' or city = '' or n = ''", "-", "--explain", stdin=event)
     assert result.stdout.splitlines()[1:] == [
         "  false  on = 'true'  (on: true)",
         "         wrong type: true is a boolean, not a string",
@@ -90,7 +90,7 @@ def test_check_warns_about_a_constant_filter(plain_event: str) -> None:
         "length(carrier) < 0 and origin = 'JFK'": f'{never} because "length(carrier) < 0" never holds',
         "year(carrier) != '2020'": f"{always} because \"year(carrier) != '2020'\" always holds",
     }
-    results = together(["check", filter_, plain_event] for filter_ in expected)
+    results = run_each(["check", filter_, plain_event] for filter_ in expected)
     for (call, result), message in zip(results, expected.values(), strict=True):
         assert result.returncode == (0 if message.startswith(always) else 1), call
         assert result.stderr == f"tocsin: warning: {message}\n", call
@@ -99,20 +99,20 @@ def test_check_warns_about_a_constant_filter(plain_event: str) -> None:
 def test_the_warning_in_the_filter_documentation_is_the_real_output(plain_event: str) -> None:
     page = (Path(__file__).parents[3] / "docs" / "filters.md").read_text()
     call, *message = page.split("\n$ tocsin ")[1].split("\n```")[0].splitlines()
-    result = tocsin(*shlex.split(call)[:-1], plain_event)
+    result = run_command(*shlex.split(call)[:-1], plain_event)
     assert [*result.stderr.splitlines(), *result.stdout.splitlines()] == message
 
 
 def test_check_does_not_warn_about_literals_or_satisfiable_filters(plain_event: str) -> None:
     """Two values of one attribute may satisfy two predicates that no single value does."""
     calls = [["check", filter_, plain_event] for filter_ in ("true", "false", "dep_delay > 90 and dep_delay < 60")]
-    assert [result.stderr for _, result in together(calls)] == ["", "", ""]
+    assert [result.stderr for _, result in run_each(calls)] == ["", "", ""]
 
 
 def test_explain_handles_two_thousand_levels(plain_event: str) -> None:
     """The depth limit is configurable, so listing the predicates must not recurse."""
     nested = "not " * 2000 + "origin = 'JFK'"
-    result = tocsin("check", nested, plain_event, "--explain", "--set", "limits.depth=2000")
+    result = run_command("check", nested, plain_event, "--explain", "--set", "limits.depth=2000")
     assert (result.returncode, result.stderr) == (0, "")
     assert result.stdout == "match, score 0\n  true   origin = 'JFK'  (origin: 'JFK')\n"
 
@@ -126,11 +126,11 @@ def test_a_json_tree_of_two_thousand_levels_is_accepted(
     expected = {2_000: 0, 2_001: 2}
     for levels, code in expected.items():
         file.write_text(opening * levels + leaf + closing * levels)
-        result = tocsin("check", f"@{file}", plain_event, "--set", "limits.depth=2000")
+        result = run_command("check", f"@{file}", plain_event, "--set", "limits.depth=2000")
         assert result.returncode == code, result.stderr
         assert ("too deep" in result.stderr or "deeper than" in result.stderr) is (code == 2)
     file.write_text(opening * 1_998)
-    result = tocsin("check", f"@{file}", plain_event, "--set", "limits.depth=2000")
+    result = run_command("check", f"@{file}", plain_event, "--set", "limits.depth=2000")
     assert result.returncode == 2
     assert "JSON" in result.stderr
 
@@ -146,7 +146,7 @@ def test_an_invalid_filter_exits_with_2_and_gives_the_position(plain_event: str)
         '{"op": "exists", "attribute": "a"}, "priority": 1': "JSON",
         "@/no/such/file": "/no/such/file",
     }
-    results = together(["check", filter_, plain_event] for filter_ in expected)
+    results = run_each(["check", filter_, plain_event] for filter_ in expected)
     for (call, result), message in zip(results, expected.values(), strict=True):
         assert result.returncode == 2, call
         assert result.stdout == "", call
@@ -156,13 +156,13 @@ def test_an_invalid_filter_exits_with_2_and_gives_the_position(plain_event: str)
 
 
 def test_a_syntax_error_is_shown_with_a_mark_under_its_column(plain_event: str) -> None:
-    lines = tocsin("check", "origin = = 'JFK'", plain_event).stderr.splitlines()
+    lines = run_command("check", "origin = = 'JFK'", plain_event).stderr.splitlines()
     assert lines[-2] == "  origin = = 'JFK'"
     assert lines[-1].index("^") == lines[-2].index("= '")
 
 
 def test_a_validation_error_is_also_shown_with_a_mark(plain_event: str) -> None:
-    lines = tocsin("check", "\norigin = 'JFK' and\tdep_delay > 60^0.7", plain_event).stderr.splitlines()
+    lines = run_command("check", "\norigin = 'JFK' and\tdep_delay > 60^0.7", plain_event).stderr.splitlines()
     assert lines[-2] == "  origin = 'JFK' and dep_delay > 60^0.7"
     assert lines[-1].index("^") == lines[-2].index("0.7")
 
@@ -180,7 +180,7 @@ def test_a_long_line_is_cut_to_an_excerpt_around_the_mark() -> None:
 
 @pytest.mark.parametrize("text", ["[1, 2]", "{", '{"$top": -1}', ""])
 def test_an_invalid_event_exits_with_2(text: str) -> None:
-    result = tocsin("check", "a exists", "-", stdin=text)
+    result = run_command("check", "a exists", "-", stdin=text)
     assert result.returncode == 2
     assert result.stderr.startswith("tocsin: ")
     assert "Traceback" not in result.stderr

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.stream.console import ESCAPE
-from tests.support.stream.index_commands import EVENT, lines, on_a_terminal, records, run, tocsin
+from tests.support.stream.index_commands import EVENT, lines, on_a_terminal, records, tocsin
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.segments.segment import write_segment
@@ -28,7 +28,7 @@ def test_explain_draws_a_match_with_its_terms_and_the_branch_that_counts(index: 
 
 
 def test_explain_marks_the_predicates_that_prevent_a_match(index: Path, event: str) -> None:
-    assert lines(run(index, "explain", "late-jfk", event)) == [
+    assert lines(tocsin(index, "explain", "late-jfk", event)) == [
         "late-jfk does not match",
         "✘ and",
         "├── ✔ origin = 'JFK'  met by 'JFK'",
@@ -112,7 +112,7 @@ def test_explain_checks_validity_at_the_given_time_or_now(index: Path, event: st
 
 
 def test_explain_without_an_id_lists_matches_and_near_misses(index: Path, event: str) -> None:
-    shown = lines(run(index, "explain", event, "--limit", "2"))
+    shown = lines(tocsin(index, "explain", event, "--limit", "2"))
     assert shown[0] == "2 of 6 subscriptions match: hub-fan, not-ua"
     assert [line for line in shown if line.endswith("does not match")] == [
         "late-jfk does not match",

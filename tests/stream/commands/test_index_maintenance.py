@@ -14,7 +14,7 @@ from tests.conftest import BrokerAddress
 from tests.support.local import local
 from tests.support.pinned import pinned_before
 from tests.support.stream.command_line import CommandLine
-from tests.support.stream.index_commands import lines, on_a_terminal, records, run, tocsin
+from tests.support.stream.index_commands import lines, on_a_terminal, records, tocsin
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.contract.engine import Parts
 from tocsin.index.indexing.garbage import GarbageReport
@@ -68,7 +68,7 @@ def subscriptions_in(index: Path) -> dict[str, Subscription]:
 
 
 def test_verify_passes_on_an_intact_index(index: Path) -> None:
-    files, invariants, answers = lines(run(index, "index", "verify", "--sample", "30"))
+    files, invariants, answers = lines(tocsin(index, "index", "verify", "--sample", "30"))
     assert files.startswith(f"files of {len(versions(index))} versions, ")
     assert files.endswith(" bytes: ok")
     assert invariants == f"invariants of version {latest(index).version}: ok"
@@ -88,7 +88,7 @@ def test_verify_names_each_damaged_file_and_the_remedy(index: Path) -> None:
     segment.write_bytes(content)
     earlier.write_bytes(b"")
     pinned_before(index, "job", 1, 4711)
-    result = run(index, "index", "verify")
+    result = tocsin(index, "index", "verify")
     assert (result.returncode, result.stderr) == (1, "")
     first, *damaged, remedy = result.stdout.splitlines()
     assert first.endswith(": 3 damaged files")
@@ -104,7 +104,7 @@ def test_verify_reports_a_violated_invariant(index: Path) -> None:
     newest = latest(index)
     entry = type(newest.segments[0])(twice)
     publish(index, newest.successor([*newest.segments, entry]))
-    result = run(index, "index", "verify")
+    result = tocsin(index, "index", "verify")
     assert (result.returncode, result.stderr) == (1, "")
     assert "  'late' is live in two segments" in result.stdout.splitlines()
 
@@ -124,7 +124,7 @@ def test_verify_reports_matches_that_differ_from_brute_force(tmp_path: Path) -> 
 
 def test_compact_follows_the_merge_policy_or_merges_everything(index: Path) -> None:
     before = subscriptions_in(index)
-    (message,) = lines(run(index, "index", "compact"))
+    (message,) = lines(tocsin(index, "index", "compact"))
     due = latest(index)
     assert message.startswith(f"version {due.version}: 15 subscriptions in {len(due.segments)} segment")
     assert "; before: 10 segments, " in message
@@ -155,7 +155,7 @@ def test_compact_rejects_an_index_of_another_engine_and_changes_nothing(index: P
 def test_gc_keeps_recent_files_unless_now_is_given(index: Path) -> None:
     tocsin(index, "index", "compact", "--all")
     pinned_before(index, "job", 1, 3)
-    assert lines(run(index, "index", "gc")) == ["removed 0 versions and 0 files, 0 bytes"]
+    assert lines(tocsin(index, "index", "gc")) == ["removed 0 versions and 0 files, 0 bytes"]
     expected = subscriptions_in(index)
     (plain,) = records(tocsin(index, "index", "gc", "--now", "--json"))
     assert versions(index) == [3, latest(index).version]
@@ -167,7 +167,7 @@ def test_gc_keeps_recent_files_unless_now_is_given(index: Path) -> None:
 
 def test_gc_now_fails_while_a_job_holds_the_index(index: Path) -> None:
     with FolderLock(index, "job.index_dir", "flights"):
-        result = run(index, "index", "gc", "--now")
+        result = tocsin(index, "index", "gc", "--now")
         assert (result.returncode, result.stdout) == (1, "")
         assert f"{index} is in use by job flights, process {os.getpid()} on " in result.stderr
         assert "; stop that process, or omit --now" in result.stderr
@@ -190,7 +190,7 @@ def test_no_job_can_begin_while_gc_now_removes_files(index: Path, monkeypatch: p
 
 
 def test_export_writes_each_subscription_as_a_line_that_decodes_to_it(index: Path, tmp_path: Path) -> None:
-    result = run(index, "index", "export")
+    result = tocsin(index, "index", "export")
     assert result.returncode == 0
     assert result.stderr == f"exported 15 subscriptions from version {latest(index).version}\n"
     found = {}
@@ -271,7 +271,7 @@ def test_a_line_that_is_nested_too_deeply_is_rejected(index: Path, line: str, me
 
 def test_an_export_can_be_imported_into_the_topic(index: Path, broker: BrokerAddress) -> None:
     commands = CommandLine(broker.bootstrap_servers)
-    exported = run(index, "index", "export").stdout
+    exported = tocsin(index, "index", "export").stdout
     result = commands("index", "import", "-", stdin=exported)
     assert (result.returncode, result.stdout) == (0, "")
     assert result.stderr.endswith(f"imported 15 subscriptions to {commands.subscriptions}\n")

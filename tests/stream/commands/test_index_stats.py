@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from tests.support.stream.index_commands import lines, records, run, tocsin
+from tests.support.stream.index_commands import lines, records, tocsin
 from tocsin import Matcher
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.observed.collector import StatisticsCollector
@@ -15,7 +15,7 @@ from tocsin.schemas.records import Event
 
 
 def test_index_stats_shows_sizes_predicates_and_unindexed_subscriptions(index: Path) -> None:
-    shown = lines(run(index, "index", "stats"))
+    shown = lines(tocsin(index, "index", "stats"))
     assert shown[:2] == ["version\t1", "subscriptions\t6"]
     assert any(line.split(maxsplit=1) == ["3", "origin = 'JFK'"] for line in shown)
     assert "unindexed: 1 of 6 subscriptions (16.67%)" in shown
@@ -28,13 +28,13 @@ def test_index_stats_shows_sizes_predicates_and_unindexed_subscriptions(index: P
 
 
 def test_index_stats_shows_event_statistics(index: Path, tmp_path: Path) -> None:
-    assert "no events observed yet" in lines(run(index, "index", "stats"))
+    assert "no events observed yet" in lines(tocsin(index, "index", "stats"))
     own = tmp_path / "index"
     shutil.copytree(index, own)
     collector = StatisticsCollector()
     collector.see(EventBlock.from_events([Event({"origin": ("JFK",), "gate": (n,)}) for n in range(4)]))
     add(own, collector.take())
-    shown = lines(run(own, "index", "stats", "--limit", "3"))
+    shown = lines(tocsin(own, "index", "stats", "--limit", "3"))
     assert "most frequent in 4 sampled events (4 all-time)" in "\n".join(shown)
     assert [line.split(maxsplit=1) for line in shown if line.startswith("100.00%")] == [
         ["100.00%", "gate exists"],

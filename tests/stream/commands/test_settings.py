@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.support.stream.console import tocsin, together
+from tests.support.stream.console import run_command, run_each, tocsin
 from tocsin.stream.config.settings import load_settings
 
 
 def test_the_printed_settings_round_trip(tmp_path: Path) -> None:
     file = tmp_path / "tocsin.toml"
-    result = tocsin("settings", "--set", "job.top=7", "--set", "spark.spark.driver.memory=3g")
+    result = run_command("settings", "--set", "job.top=7", "--set", "spark.spark.driver.memory=3g")
     assert result.returncode == 0
     file.write_text(result.stdout)
     settings = load_settings(file, environ={})
@@ -21,7 +21,7 @@ def test_the_printed_settings_round_trip(tmp_path: Path) -> None:
 def test_later_options_override_earlier_ones_the_environment_and_the_file(tmp_path: Path) -> None:
     file = tmp_path / "tocsin.toml"
     file.write_text("[job]\ntop = 1\nname = 'from-file'\nemit = 'event'\n[topics]\npartitions = 9\n")
-    result = tocsin(
+    result = run_command(
         *("--config", str(file), "--set", "job.top=3", "settings", "--set", "job.top=4"),
         TOCSIN_JOB__TOP="2",
         TOCSIN_JOB__NAME="from-environment",
@@ -31,7 +31,7 @@ def test_later_options_override_earlier_ones_the_environment_and_the_file(tmp_pa
     assert '\nname = "from-environment"\n' in result.stdout
     assert '\nemit = "event"\n' in result.stdout
     assert "\npartitions = 9\n" in result.stdout
-    assert tocsin("settings", TOCSIN_CONFIG=str(file)).stdout.count("partitions = 9") == 1
+    assert run_command("settings", TOCSIN_CONFIG=str(file)).stdout.count("partitions = 9") == 1
 
 
 def test_an_invalid_setting_is_a_usage_error_in_every_command(plain_event: str, tmp_path: Path) -> None:
@@ -53,7 +53,7 @@ def test_an_invalid_setting_is_a_usage_error_in_every_command(plain_event: str, 
         (["index", "stats", *wrong], "job.topp"),
         (["subscribe", "s", filter_, *wrong], "job.topp"),
     ]
-    for (call, result), (_, message) in zip(together(call for call, _ in expected), expected, strict=True):
+    for (call, result), (_, message) in zip(run_each(call for call, _ in expected), expected, strict=True):
         assert (result.returncode, result.stdout) == (2, ""), call
         assert result.stderr.startswith("tocsin: "), call
         assert message in result.stderr, call
@@ -62,7 +62,7 @@ def test_an_invalid_setting_is_a_usage_error_in_every_command(plain_event: str, 
 
 def test_the_settings_page_is_up_to_date() -> None:
     page = Path(__file__).parents[3] / "docs" / "settings.md"
-    assert page.read_text() == tocsin("settings", "--markdown").stdout, "run `make docs`"
+    assert page.read_text() == run_command("settings", "--markdown").stdout, "run `make docs`"
 
 
 def test_an_unreadable_schema_file_is_reported_before_brokers_are_contacted() -> None:

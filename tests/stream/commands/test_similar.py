@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.support.stream.index_commands import FILTERS, lines, records, run, tocsin
+from tests.support.stream.index_commands import FILTERS, lines, records, tocsin
 
 
 def test_similar_lists_equivalent_subscriptions_first(index: Path) -> None:
@@ -16,7 +16,7 @@ def test_similar_lists_equivalent_subscriptions_first(index: Path) -> None:
         ("far", "near"),
     ]
     assert found[0]["filter"] == FILTERS["late-jfk"]
-    table = lines(run(index, "similar", wanted, "--limit", "2"))
+    table = lines(tocsin(index, "similar", wanted, "--limit", "2"))
     assert [line.split("\t") for line in table] == [
         ["similarity", "relation", "subscription", "filter"],
         ["1.00", "same", "late-jfk", FILTERS["late-jfk"]],

@@ -6,7 +6,6 @@ import json
 import os
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -35,6 +34,13 @@ PRINTING = [
     "index verify",
 ]
 """Commands that always write to stdout."""
+
+EACH_WAY = ("--help", "settings", "check 'origin = 1' event.json", "index stats", "index export")
+"""One command for each way to write: Typer's help, plain text, a result as exit code, Rich tables and bytes."""
+
+printing = pytest.mark.parametrize(
+    "command", [line if line in EACH_WAY else pytest.param(line, marks=pytest.mark.exhaustive) for line in PRINTING]
+)
 
 
 @pytest.fixture(scope="module")
@@ -71,20 +77,17 @@ def failure(command: str) -> int:
     ("to", "message"),
     [(">/dev/full", "tocsin: cannot write the output: no space left"), (">&-", "tocsin: cannot write the output")],
 )
-def test_unwritable_output_fails_with_a_one_line_message(folder: Path, to: str, message: str) -> None:
-    with ThreadPoolExecutor(4) as pool:
-        results = list(pool.map(lambda command: shell(folder, f"tocsin {command} {to}"), PRINTING))
-    for command, result in zip(PRINTING, results, strict=True):
-        assert (result.returncode, len(result.stderr.splitlines())) == (failure(command), 1), command + result.stderr
-        assert result.stderr.startswith(message), command
+@printing
+def test_unwritable_output_fails_with_a_one_line_message(folder: Path, command: str, to: str, message: str) -> None:
+    result = shell(folder, f"tocsin {command} {to}")
+    assert (result.returncode, len(result.stderr.splitlines())) == (failure(command), 1), result.stderr
+    assert result.stderr.startswith(message)
 
 
-def test_a_broken_pipe_exits_with_141_and_no_message(folder: Path) -> None:
-    lines = [f"(sleep 0.3; exec tocsin {command}) | true; exit ${{PIPESTATUS[0]}}" for command in PRINTING]
-    with ThreadPoolExecutor(4) as pool:
-        results = list(pool.map(lambda line: shell(folder, line), lines))
-    for command, result in zip(PRINTING, results, strict=True):
-        assert (result.returncode, result.stderr) == (141, ""), command
+@printing
+def test_a_broken_pipe_exits_with_141_and_no_message(folder: Path, command: str) -> None:
+    result = shell(folder, f"exec > >(true); wait $!; exec tocsin {command}")
+    assert (result.returncode, result.stderr) == (141, "")
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.stream.console import tocsin, together
+from tests.support.stream.console import run_command, run_each
 from tocsin.stream.commands.support.values import normalise_time, parse_time
 
 
@@ -23,7 +23,7 @@ def test_a_usage_error_exits_with_2_and_prints_the_usage() -> None:
         ["broker", "--port", "70000"],
         ["run", "--no-such-option"],
     ]
-    for call, result in together(calls):
+    for call, result in run_each(calls):
         assert result.returncode == 2, call
         assert result.stdout == "", call
         assert "Usage: tocsin" in result.stderr, call
@@ -42,7 +42,7 @@ def test_arguments_that_are_not_utf8_are_rejected_in_one_line(plain_event: str) 
         ["subscribe", "s-1", "a = 1", "--not-after", "\udcff"],
         ["unsubscribe", "s-\udcff"],
     ]
-    for call, result in together(calls):
+    for call, result in run_each(calls):
         assert (result.returncode, result.stdout) == (2 if "check" in call else 1, ""), call
         assert result.stderr.startswith("tocsin: the "), call
         assert result.stderr.endswith("convert it to UTF-8\n"), call
@@ -73,7 +73,7 @@ def test_an_invalid_option_value_is_reported_with_a_valid_example() -> None:
         ),
         ([*subscribe, "--not-after", "2026-02-30"], "'2026-02-30' is not a valid time"),
     ]
-    results = together((call for call, _ in expected), COLUMNS="200")
+    results = run_each((call for call, _ in expected), COLUMNS="200")
     for (call, result), (_, message) in zip(results, expected, strict=True):
         assert result.returncode == 2, call
         assert message in result.stderr, call
@@ -94,7 +94,7 @@ def test_times_are_normalised_to_utc_and_a_date_means_midnight(text: str, normal
 
 
 def test_a_filter_is_validated_before_a_broker_is_contacted() -> None:
-    result = tocsin("subscribe", "s-1", "price >", "--set", "kafka.bootstrap_servers=localhost:1")
+    result = run_command("subscribe", "s-1", "price >", "--set", "kafka.bootstrap_servers=localhost:1")
     assert result.returncode == 1
     assert "line 1" in result.stderr
     assert "localhost:1" not in result.stderr
@@ -107,7 +107,7 @@ def test_a_failure_prints_one_line_on_stderr_and_exits_with_1() -> None:
         (["subscribe", "s-1", "a = 1", "--set", "subscriptions.format=avro"], "avro"),
         (["subscribe", "s-1", "a = 1", "--priority", "1e300"], "priority"),
     ]
-    for (call, result), (_, message) in zip(together(call for call, _ in expected), expected, strict=True):
+    for (call, result), (_, message) in zip(run_each(call for call, _ in expected), expected, strict=True):
         assert result.returncode == 1, call
         assert result.stdout == "", call
         assert result.stderr.startswith("tocsin: "), call
@@ -141,7 +141,7 @@ def test_a_wrong_argument_is_reported_with_a_remedy(plain_event: str, tmp_path: 
         (["demo", "--keep", f"{plain_event}/x"], 1, "/x: Not a directory; pass a writable location to --keep"),
         (["status", "--endpoint", "foo"], 2, "'foo' is not a URL; expected a value like http://127.0.0.1:9404"),
     ]
-    results = together((call for call, _, _ in expected), COLUMNS="200")
+    results = run_each((call for call, _, _ in expected), COLUMNS="200")
     for (call, result), (_, code, message) in zip(results, expected, strict=True):
         assert (result.returncode, result.stdout) == (code, ""), call
         assert message in result.stderr, call

@@ -11,7 +11,7 @@ import pytest
 
 from tests.conftest import BrokerAddress
 from tests.support.stream.command_line import CommandLine
-from tests.support.stream.index_commands import EVENT, lines, records, run, tocsin
+from tests.support.stream.index_commands import EVENT, lines, records, tocsin
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.segments.segment import write_segment
@@ -25,7 +25,7 @@ from tocsin.stream.workers.decoding import Decoding
 def test_verify_exits_with_0_when_nothing_differs(index: Path, tmp_path: Path) -> None:
     file = tmp_path / "events.jsonl"
     file.write_text("\n".join(json.dumps(EVENT | {"dep_delay": delay}) for delay in range(0, 1_000, 10)))
-    (summary,) = lines(run(index, "verify", str(file), "--sample", "40"))
+    (summary,) = lines(tocsin(index, "verify", str(file), "--sample", "40"))
     assert summary.startswith("version 1: 40 events × 6 subscriptions: ")
     assert summary.endswith(" matches, no difference")
     (plain,) = records(tocsin(index, "verify", str(file), "--json"))
@@ -53,7 +53,7 @@ def test_verify_exits_with_1_and_explains_each_difference(index: Path, event: st
             return super().build(swapped, statistics)
 
     IndexWriter(bad).publish([write_segment(bad, Wrong(), stored)], [], {})
-    result = run(bad, "verify", event)
+    result = tocsin(bad, "verify", event)
     assert (result.returncode, result.stderr) == (1, "")
     shown = result.stdout.splitlines()
     assert shown[0] == "version 1: 1 event × 2 subscriptions: 2 matches, 2 differences"

@@ -1,4 +1,4 @@
-"""Runs the console script against a broker and inspects the topics it wrote."""
+"""Runs commands against a broker and inspects the topics it wrote."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ PATIENCE = 60.0
 
 
 class CommandLine:
-    """Runs the console script with unique topic names, and reads and writes those topics directly."""
+    """Runs commands with unique topic names, and reads and writes those topics directly."""
 
     def __init__(self, bootstrap: str) -> None:
         self.bootstrap = bootstrap
@@ -36,15 +36,9 @@ class CommandLine:
         }
 
     def __call__(self, *arguments: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [TOCSIN, *arguments],
-            input=stdin,
-            capture_output=True,
-            text=True,
-            timeout=PATIENCE,
-            check=False,
-            env=self.environment,
-        )
+        """Run a command in this process; only ``listen``, which polls the descriptor of stdout, gets its own."""
+        run = console.tocsin if "listen" in arguments else console.run_command
+        return run(*arguments, stdin=stdin, **self.environment)
 
     def start(self, *arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
         return subprocess.Popen([TOCSIN, *arguments], env=self.environment, **streams)

@@ -8,7 +8,6 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal
@@ -44,12 +43,18 @@ def in_process(*arguments: str, stdin: str = "", **environment: str) -> Result:
         return CliRunner().invoke(app, arguments, input=stdin, env=environment)
 
 
-def together(calls: Iterable[Sequence[str]], **options: Any) -> Iterator[tuple[str, subprocess.CompletedProcess[str]]]:
-    """Run several commands concurrently; most of each run is interpreter startup."""
-    calls = list(calls)
-    with ThreadPoolExecutor(4) as pool:
-        results = pool.map(lambda call: tocsin(*call, **options), calls)
-        yield from zip(map(shlex.join, calls), results, strict=True)
+def run_command(*arguments: str, stdin: str = "", **environment: str) -> subprocess.CompletedProcess[str]:
+    """Like `tocsin`, but in this process. An exception that the console script would print as a traceback is raised."""
+    result = in_process(*arguments, stdin=stdin, **environment)
+    if not isinstance(result.exception, SystemExit | None):
+        raise result.exception
+    return subprocess.CompletedProcess(arguments, result.exit_code, result.stdout, result.stderr)
+
+
+def run_each(calls: Iterable[Sequence[str]], **options: Any) -> Iterator[tuple[str, subprocess.CompletedProcess[str]]]:
+    """Run several commands in this process; yield each command line with its result."""
+    for call in calls:
+        yield shlex.join(call), run_command(*call, **options)
 
 
 def on_a_terminal(

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import os
 from pathlib import Path
-from typing import Any, Literal, NamedTuple
+from subprocess import CompletedProcess
+from typing import Any, Literal
 
 from tests.support.stream import console
 from tests.support.stream.console import ESCAPE
@@ -51,31 +52,16 @@ def on_a_terminal(stream: Literal["stdout", "stderr"], *arguments: str, index: P
     return console.on_a_terminal(stream, *arguments, environment=environment)
 
 
-class CommandResult(NamedTuple):
-    """A command's output and exit code."""
-
-    stdout: str
-    stderr: str
-    returncode: int
-
-
-def run(index: Path, *arguments: str) -> CommandResult:
-    """Run the console script as a shell would, in a pipe."""
-    result = console.tocsin(*arguments, seconds=120, TOCSIN_JOB__INDEX_DIR=str(index))
-    return CommandResult(result.stdout, result.stderr, result.returncode)
-
-
-def tocsin(index: Path, *arguments: str, stdin: str = "") -> CommandResult:
+def tocsin(index: Path, *arguments: str, stdin: str = "") -> CompletedProcess[str]:
     """Run a command in this process."""
-    result = console.in_process(*arguments, stdin=stdin, TOCSIN_JOB__INDEX_DIR=str(index))
-    return CommandResult(result.stdout, result.stderr, result.exit_code)
+    return console.run_command(*arguments, stdin=stdin, TOCSIN_JOB__INDEX_DIR=str(index))
 
 
-def lines(result: CommandResult) -> list[str]:
+def lines(result: CompletedProcess[str]) -> list[str]:
     assert (result.returncode, result.stderr) == (0, "")
     assert ESCAPE not in result.stdout
     return [line.rstrip() for line in result.stdout.splitlines()]
 
 
-def records(result: CommandResult) -> list[Any]:
+def records(result: CompletedProcess[str]) -> list[Any]:
     return [json.loads(line) for line in lines(result)]
