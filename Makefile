@@ -50,7 +50,7 @@ console: java $(VENV)/.has-demo
 setup: java $(VENV)/.has-archive
 
 test: setup
-	$(PYTEST) -m "not exhaustive" $(ARGS)
+	$(PYTEST) -m "not exhaustive" --examples 20 $(ARGS)
 
 test-all: setup
 	$(PYTEST) -o faulthandler_timeout=1800 $(ARGS)

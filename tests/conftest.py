@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -95,11 +96,13 @@ EXAMPLES, FAST_EXAMPLES = 50, 10
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--fast", action="store_true", help="omit slow tests, draw fewer examples and forbid Java")
+    parser.addoption("--examples", type=int, default=EXAMPLES, help="draw at most this many Hypothesis examples")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "slow: starts a JVM or takes long; 'make test-fast' omits it")
     config.addinivalue_line("markers", "exhaustive: repeats what other tests cover; 'make test' omits it")
+    config.addinivalue_line("markers", "every_engine: a contract test that 'make test' runs on all of its engines")
     # Shells start background commands with SIGINT ignored, and the processes that tests interrupt would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -107,14 +110,17 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Iterator[None]:
-    """Mark the slow tests before ``-m`` applies, apply ``--fast``, limit the examples, and put the job tests first."""
+    """Mark the tests before ``-m`` applies, apply ``--fast``, limit the examples, and put the job tests first."""
     for item in items:
+        if _repeats_the_contract(item):
+            item.add_marker(pytest.mark.exhaustive)
         if _is_slow(item):
             item.add_marker(pytest.mark.slow)
     if config.getoption("fast"):
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("slow")])
         items[:] = [item for item in items if not item.get_closest_marker("slow")]
-    limit = int(os.environ.get("TOCSIN_TEST_EXAMPLES", FAST_EXAMPLES if config.getoption("fast") else EXAMPLES))
+    default = FAST_EXAMPLES if config.getoption("fast") else config.getoption("examples")
+    limit = int(os.environ.get("TOCSIN_TEST_EXAMPLES", default))
     for item in items:
         _limit_examples(item, limit)
     result = yield
@@ -128,9 +134,22 @@ def _is_slow(item: pytest.Item) -> bool:
     if item.nodeid.startswith(SLOW) or JVM_FIXTURES.intersection(getattr(item, "fixturenames", ())):
         return True
     # The contract tests are fast only for the default engine, whose kernels the set-up has compiled.
-    parameters = item.callspec.params if hasattr(item, "callspec") else {}
-    engines = [value for name, value in parameters.items() if "engine" in name]
+    return _is_contract_test_of_another_engine(item)
+
+
+def _parameters(item: pytest.Item) -> dict[str, Any]:
+    return item.callspec.params if hasattr(item, "callspec") else {}
+
+
+def _is_contract_test_of_another_engine(item: pytest.Item) -> bool:
+    engines = [value for name, value in _parameters(item).items() if "engine" in name]
     return item.nodeid.startswith("tests/contract/") and any(engine != "block" for engine in engines)
+
+
+def _repeats_the_contract(item: pytest.Item) -> bool:
+    """``make test`` gives the default engine the whole contract, and the others the first seed of the marked tests."""
+    is_chosen = item.get_closest_marker("every_engine") and _parameters(item).get("seed", 0) == 0
+    return _is_contract_test_of_another_engine(item) and not is_chosen
 
 
 def _limit_examples(item: pytest.Item, limit: int) -> None:
@@ -138,6 +157,8 @@ def _limit_examples(item: pytest.Item, limit: int) -> None:
     test = getattr(item, "function", None)
     if is_hypothesis_test(test) and (own := getattr(test, "_hypothesis_internal_use_settings", None)):
         test._hypothesis_internal_use_settings = settings(own, max_examples=min(own.max_examples, limit))
+    elif isinstance(own := getattr(getattr(item, "cls", None), "settings", None), settings):  # a state machine
+        item.cls.settings = settings(own, max_examples=min(own.max_examples, limit))
 
 
 def _position(item: pytest.Item) -> int:
@@ -173,6 +194,21 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
             return [*jobs, *rest][0] if first else [*rest, *reversed(jobs)][0]
 
     return JobsFirst(config, log)
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Print the time by folder, summed over all processes, if the run covered several folders."""
+    seconds: Counter[str] = Counter()
+    for reports in terminalreporter.stats.values():
+        for report in reports:
+            if isinstance(report, pytest.TestReport):
+                seconds["/".join(Path(report.nodeid.partition("::")[0]).parent.parts[:3])] += report.duration
+    if len(seconds) > 1:
+        terminalreporter.section("seconds by folder")
+        listed = [(folder, spent) for folder, spent in seconds.most_common() if spent >= seconds.total() / 100]
+        others = seconds.total() - sum(spent for _, spent in listed)
+        for folder, spent in [*listed, ("others", others), ("total", seconds.total())]:
+            terminalreporter.line(f"{spent:7.0f}  {folder}")
 
 
 @pytest.fixture(scope="session")

@@ -69,6 +69,7 @@ def test_an_error_or_interrupt_prints_a_message_and_sets_the_exit_code(
 
 
 @pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.exhaustive
 def test_help_prints_usage_and_writes_nothing(name: str, tmp_path: Path) -> None:
     result = run_module(tmp_path, f"benchmarks.{name}", "--help")
     assert (result.returncode, result.stderr) == (0, "")
@@ -76,6 +77,7 @@ def test_help_prints_usage_and_writes_nothing(name: str, tmp_path: Path) -> None
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.exhaustive
 def test_living_is_an_alias_of_updates(tmp_path: Path) -> None:
     alias, command = (run_module(tmp_path, f"benchmarks.{name}", "--help") for name in ("living", "updates"))
     assert (alias.returncode, alias.stdout) == (0, command.stdout)
@@ -86,6 +88,7 @@ def test_results_are_written_beside_the_stored_ones_by_default() -> None:
     assert RESULTS.samefile(ROOT / "benchmarks" / "results")
 
 
+@pytest.mark.exhaustive
 def test_the_stored_matching_report_is_generated_from_the_stored_results(tmp_path: Path) -> None:
     stored = ROOT / "benchmarks" / "results"
     shutil.copy(stored / "matching.json", tmp_path)
@@ -93,6 +96,7 @@ def test_the_stored_matching_report_is_generated_from_the_stored_results(tmp_pat
     assert (tmp_path / "matching.md").read_text() == (stored / "matching.md").read_text()
 
 
+@pytest.mark.exhaustive
 def test_growth_validates_sizes_and_measures_each_one(tmp_path: Path) -> None:
     few = ("--segment", "1000", "--events", "64", "--processes", "1")
     rejected = run_module(tmp_path, "benchmarks.growth", "--subscriptions", "1500", *few)
@@ -103,6 +107,7 @@ def test_growth_validates_sizes_and_measures_each_one(tmp_path: Path) -> None:
     assert (tmp_path / "growth.png").stat().st_size > 1000
 
 
+@pytest.mark.exhaustive
 def test_bad_usage_and_an_invalid_results_folder_are_reported_before_measuring(tmp_path: Path) -> None:
     rejected = run_module(tmp_path, "benchmarks.matching", "nothing")
     assert rejected.returncode == 2
@@ -145,6 +150,7 @@ def test_require_file_rejects_unwritable_paths_and_leaves_existing_files_unchang
         (["tests.fuzz.decoders", "--seed", "-1"], 2, "argument --seed: -1 is too small; give a whole number, at least"),
     ],
 )
+@pytest.mark.exhaustive
 def test_long_running_test_commands_reject_bad_options_before_starting(
     arguments: list[str], code: int, message: str, tmp_path: Path
 ) -> None:
@@ -201,6 +207,7 @@ def test_storing_one_size_keeps_the_rows_of_other_sizes(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "rows", [[measured(10)], [measured(10, drained=True)], [measured(10), measured(9, drained=True)]]
 )
+@pytest.mark.exhaustive
 def test_the_end_to_end_plot_handles_steady_and_backlog_rows(rows: list[Measurement], tmp_path: Path) -> None:
     draw(rows, tmp_path / "picture.png")
     assert (tmp_path / "picture.png").stat().st_size > 1_000

@@ -19,6 +19,8 @@ from benchmarks.papers.hmedeh2016.workload import draw_items, draw_sets, fixed_s
 from tocsin.index.keywords.indexes.decomposition import count_subsets
 from tocsin.schemas.errors import TocsinError
 
+pytestmark = pytest.mark.exhaustive
+
 
 def zipf(terms, exponent):
     share = np.arange(1.0, terms + 1) ** -exponent

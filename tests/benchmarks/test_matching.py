@@ -33,6 +33,8 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.expression import And, Contains, Expression, In, Not, NotIn, Or
 from tocsin.schemas.records import Event, Subscription
 
+pytestmark = pytest.mark.exhaustive
+
 BOUNDS = ResourceLimits(60, 4)
 NO_MATCHES = Outcome(Span(0, 0), None, Pairs.of_lists([]))
 

@@ -27,6 +27,8 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, In, NotIn, Or
 from tocsin.schemas.records import Event, Subscription
 
+pytestmark = pytest.mark.exhaustive
+
 
 @pytest.fixture(autouse=True)
 def no_minimum_time(monkeypatch: pytest.MonkeyPatch) -> None:

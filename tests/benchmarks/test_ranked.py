@@ -18,6 +18,8 @@ from tocsin.index.reference.oracle import best_matches
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.validation.check import check_subscription
 
+pytestmark = pytest.mark.exhaustive
+
 
 @pytest.fixture(autouse=True)
 def single_round(monkeypatch):

@@ -11,8 +11,9 @@ from tocsin.index.reference import oracle
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.schemas.errors import TocsinError
 
+pytestmark = pytest.mark.exhaustive
 
-@pytest.mark.slow
+
 def test_the_present_code_is_timed_and_finds_the_oracles_number_of_matches(tmp_path, monkeypatch, capsys):
     workload = make_workload("fan-out", 0.001)
     monkeypatch.setattr(run, "RESULTS", tmp_path)

@@ -208,6 +208,7 @@ SHAPE = {
 
 
 @pytest.mark.parametrize("name", SHAPE)
+@pytest.mark.exhaustive
 def test_workloads_have_the_shape_that_the_benchmark_claims(name: str) -> None:
     source = workload(name)
     subscriptions, events = source.subscriptions(30_000), source.events(128)

@@ -45,6 +45,8 @@ from tocsin.schemas.expression import And, Contains, Expression, In, Not, NotIn,
 from tocsin.schemas.records import Event, Subscription
 from tocsin.stream.config.setting_types import Engine as EngineName
 
+pytestmark = pytest.mark.every_engine
+
 __all__ = ["classic_engine", "classic_engines"]
 
 

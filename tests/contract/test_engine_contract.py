@@ -64,6 +64,7 @@ def test_matches_and_scores_equal_the_oracles(
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.every_engine
 def test_bushy_trees_over_few_values_match_the_oracle(engine: Engine, seed: int) -> None:
     """Each leaf is true for about half of the events, so every branch affects some result."""
     population, happened, wanted = _bushy(seed)
@@ -117,6 +118,7 @@ def test_a_matcher_keeps_no_state_between_blocks(
             assert found == [(e, *pair) for e, pairs in enumerate(alone * times) for pair in pairs]
 
 
+@pytest.mark.every_engine
 @examples
 @given(
     population=subscriptions(max_size=8),
@@ -220,6 +222,7 @@ def test_a_build_is_a_pure_function(engines: Engines, population: list[Subscript
         assert opened(tested, accepted).count == len(accepted)
 
 
+@pytest.mark.every_engine
 def test_numbers_compare_exactly_in_ranges_and_lists(engine: Engine) -> None:
     tests: list[Expression] = [In("x", (n,)) for n in NUMBERS]
     for n in (*NUMBERS, math.inf, -math.inf):
@@ -285,6 +288,7 @@ def test_without_events_or_subscriptions_there_are_no_matches(engine: Engine) ->
 
 
 @boolean_engines
+@pytest.mark.every_engine
 def test_validity_bounds_are_inclusive_and_exclude_events_without_a_time(engine: Engine) -> None:
     either = Or((In("a", (1,)), In("a", (2,))))
     bounds = [(None, None), (5, None), (None, 5), (5, 5), (6, None), (4, 6)]
@@ -295,6 +299,7 @@ def test_validity_bounds_are_inclusive_and_exclude_events_without_a_time(engine:
 
 
 @boolean_engines
+@pytest.mark.every_engine
 def test_more_matches_than_any_buffer_holds_are_each_found_once(engine: Engine) -> None:
     population, happened, wanted = _many()
     assert len(wanted) > 2**16 + 2 * len(population)
@@ -310,6 +315,7 @@ def _many() -> tuple[list[Subscription], list[Event], list[Row]]:
 
 
 @pytest.mark.parametrize("length", [29, 30, 31, 32, 130])
+@pytest.mark.every_engine
 def test_conjunctions_of_any_length_score(engine: Engine, length: int) -> None:
     """The block engine's postings hold a limited number of weights and words; longer ones use another encoding."""
     values = range(length)
@@ -353,6 +359,7 @@ def test_the_matching_cases(engine: Engine, case: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("case", CASES["ranking"], ids=lambda case: case["name"])
+@pytest.mark.every_engine
 def test_the_ranking_cases(engine: Engine, case: dict[str, Any]) -> None:
     """If an engine rejects part of a case, the oracle ranks the remaining subscriptions."""
     bodies = sorted(case["subscriptions"].items())

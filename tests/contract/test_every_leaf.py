@@ -107,6 +107,7 @@ def dense_event(rng: random.Random) -> Event:
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.every_engine
 def test_bushy_trees_match_the_oracle(engine: Engine, seed: int) -> None:
     """Each leaf is true for a fair share of the events, so every branch affects some result."""
     population, happened, wanted = _bushy(seed)

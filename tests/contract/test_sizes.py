@@ -110,6 +110,7 @@ def drawn(seed: int) -> tuple[list[Subscription], list[Event], list[Row]]:
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.every_engine
 def test_shapes_of_many_sizes_match_the_oracle(block_engine: Engine, seed: int) -> None:
     population, happened, wanted = drawn(seed)
     assert len({ordinal for _, ordinal, _ in wanted}) > 5

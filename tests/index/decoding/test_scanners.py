@@ -146,7 +146,7 @@ def test_vector_accesses_are_bounds_checked():
         copy_chunk(np.zeros(40, np.uint8), 9, np.zeros(40, np.uint8), 0)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.skipif(bool(config.BOUNDSCHECK), reason="this process checks bounds already")
 def test_no_scanner_reads_or_writes_outside_its_buffers():
     command = [sys.executable, "-m", "pytest", "-x", "-p", "no:cacheprovider", __file__]

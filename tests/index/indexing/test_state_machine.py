@@ -353,6 +353,7 @@ SMALL_RUNS = {
 
 
 @pytest.mark.parametrize(("variables", "machine", "examples"), SMALL_RUNS.values(), ids=SMALL_RUNS)
+@pytest.mark.exhaustive
 def test_the_machine_passes_without_jit_and_with_bounds_checks(
     variables: dict[str, str], machine: str, examples: int
 ) -> None:

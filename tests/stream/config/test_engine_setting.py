@@ -13,6 +13,7 @@ import pyarrow as pa
 import pytest
 
 from tests.contract.support import KEYWORDS, RANKED
+from tests.support.stream.console import run_command
 from tests.support.stream.worker_records import absorb_task
 from tocsin.index.engines import ENGINES, check_segment_engine
 from tocsin.index.indexing.writer import IndexWriter
@@ -32,14 +33,12 @@ Answer = tuple[IndexedPartition, list[DeadLetter]]
 
 AFTER_WARM_UP = """
 import json, sys, tempfile
-from tocsin.index.engines import ENGINES
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.stream.warm_up import build_segment, match, warm_up
-from tests.contract.support import KEYWORDS
 from tests.stream.test_warm_up import compiled
 
 left = {}
-for engine in sorted(ENGINES.keys() - KEYWORDS):
+for engine in sys.argv[1:]:
     warm_up(engine)
     before = compiled()
     assert any(kernel.startswith("tocsin.index.classic.") for kernel in before) or engine == "block"
@@ -155,10 +154,16 @@ def test_unknown_engine_is_rejected_with_the_valid_names() -> None:
         load_settings(overrides=["job.engine=fastest"], environ={})
 
 
-def test_warm_up_compiles_every_kernel_of_every_engine() -> None:
+@pytest.mark.parametrize(
+    "engines",
+    [["dewey"], pytest.param(sorted(ENGINES.keys() - KEYWORDS), marks=pytest.mark.exhaustive)],
+    ids=["one", "all"],
+)
+def test_warm_up_compiles_every_kernel_of_an_engine(engines: list[str]) -> None:
     """The worker daemon also receives the name of the engine to warm up."""
     root = Path(__file__).parents[3]
-    done = subprocess.run([sys.executable, "-c", AFTER_WARM_UP], cwd=root, capture_output=True, text=True, check=False)
+    command = [sys.executable, "-c", AFTER_WARM_UP, *engines]
+    done = subprocess.run(command, cwd=root, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout) == {}
     settings = load_settings(overrides=["job.engine=dewey"], environ={})
@@ -166,8 +171,6 @@ def test_warm_up_compiles_every_kernel_of_every_engine() -> None:
 
 
 def test_engine_option_of_run_sets_the_engine() -> None:
-    done = subprocess.run(
-        [sys.executable, "-m", "tocsin.stream.cli", "run", "--engine", "fastest"], capture_output=True, text=True
-    )
+    done = run_command("run", "--engine", "fastest")
     assert done.returncode != 0
     assert "job.engine cannot be 'fastest'" in done.stdout + done.stderr

@@ -1,10 +1,13 @@
 """The benchmark's SQL predicates find the same matches as ``tocsin.spark.match``."""
 
+import pytest
+
 from benchmarks.dataframes.run import cached_frame, compare
 from tocsin.stream.demo.flights import flight_events
 from tocsin.stream.demo.generated import generated_subscriptions
 
 
+@pytest.mark.exhaustive
 def test_both_methods_agree_on_the_flights(spark):
     flights = list(flight_events(300))
     expressions = {id_: body["expression"] for id_, body in generated_subscriptions(flights, 60, 1)}

@@ -10,8 +10,11 @@ import subprocess
 import sys
 import threading
 import uuid
+from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
 import psutil
 import pytest
@@ -64,40 +67,40 @@ def test_broker_outlives_its_starting_thread_and_keeps_address_and_data_across_r
     assert (tmp_path / "kafka" / "kept-0").is_dir()
 
 
-def test_crash_is_reported_with_the_end_of_the_log_and_cleaned_up() -> None:
+def _watchdogs(pid: int) -> int:
+    """Count the watchdogs of one broker process. Process ids wrap around, so they do not reveal the newest."""
+    processes = psutil.process_iter(["cmdline"])
+    return sum((process.info["cmdline"] or [])[-3:-1] == ["watchdog", str(pid)] for process in processes)
+
+
+def _crash(broker: Broker) -> int:
+    pid = broker.pid
+    assert pid is not None
+    os.kill(pid, signal.SIGKILL)
+    wait_for(lambda: not broker.running, 30, "the broker outlived SIGKILL")
+    return pid
+
+
+def test_a_restart_after_a_crash_has_one_watchdog_and_a_last_crash_is_reported_and_cleaned_up() -> None:
     broker = Broker()
 
     def use() -> None:
         with broker:
+            died = _crash(broker)
+            assert _watchdogs(died) == 1
+            broker.start()
             assert broker.pid is not None
-            os.kill(broker.pid, signal.SIGKILL)
-            wait_for(lambda: not broker.running, 30, "the broker outlived SIGKILL")
+            assert _watchdogs(died) == 0
+            assert _watchdogs(broker.pid) == 1
+            assert broker.log_file.exists()
+            assert broker.running
+            _crash(broker)
 
     with pytest.raises(TocsinError) as caught:
         use()
     assert "exited unexpectedly with code -9" in str(caught.value)
     assert "Kafka Server started" in str(caught.value)
     assert not broker.log_file.parent.exists()
-
-
-def test_broker_restarted_after_a_crash_has_one_watchdog() -> None:
-    def watchdogs(pid: int) -> int:
-        """Count the watchdogs of one broker process. Process ids wrap around, so they do not reveal the newest."""
-        processes = psutil.process_iter(["cmdline"])
-        return sum((process.info["cmdline"] or [])[-3:-1] == ["watchdog", str(pid)] for process in processes)
-
-    with Broker() as broker:
-        died = broker.pid
-        assert died is not None
-        os.kill(died, signal.SIGKILL)
-        wait_for(lambda: not broker.running, 30, "the broker outlived SIGKILL")
-        assert watchdogs(died) == 1
-        broker.start()
-        assert broker.pid is not None
-        assert watchdogs(died) == 0
-        assert watchdogs(broker.pid) == 1
-        assert broker.log_file.exists()
-        assert broker.running
 
 
 def test_failed_start_is_reported_with_the_end_of_the_log() -> None:
@@ -107,12 +110,24 @@ def test_failed_start_is_reported_with_the_end_of_the_log() -> None:
     assert not broker.log_file.parent.exists()
 
 
-def test_cluster_id_may_start_with_a_dash(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("broker")
+
+
+@pytest.fixture(scope="module")
+def dashed(folder: Path) -> Iterator[Broker]:
+    """A broker without consumer groups, whose cluster id starts with a dash."""
+    with ExitStack() as stack:
+        with mock.patch("tocsin.stream.jvm.broker.uuid.uuid4", return_value=uuid.UUID(bytes=b"\xfb" * 16)):
+            broker = stack.enter_context(Broker(folder))
+        yield broker
+
+
+def test_cluster_id_may_start_with_a_dash(dashed: Broker) -> None:
     """One random id in 64 does, and it must not be parsed as an option."""
-    monkeypatch.setattr("tocsin.stream.jvm.broker.uuid.uuid4", lambda: uuid.UUID(bytes=b"\xfb" * 16))
-    with Broker(tmp_path) as broker:
-        cluster = AdminClient({"bootstrap.servers": broker.bootstrap_servers}).list_topics(timeout=10)
-        assert str(cluster.cluster_id)[0] == "-"
+    cluster = AdminClient({"bootstrap.servers": dashed.bootstrap_servers}).list_topics(timeout=10)
+    assert str(cluster.cluster_id)[0] == "-"
 
 
 def test_port_in_use_is_reported() -> None:
@@ -124,19 +139,16 @@ def test_port_in_use_is_reported() -> None:
             pass
 
 
-def test_folder_in_use_is_rejected_before_it_is_modified(tmp_path: Path) -> None:
+def test_folder_in_use_is_rejected_before_it_is_modified(dashed: Broker, folder: Path) -> None:
     """A second broker would overwrite the properties and write to the metadata log of the first, which then dies."""
-    with Broker(tmp_path) as first:
-        before = (tmp_path / "server.properties").read_bytes()
-        admin = AdminClient({"bootstrap.servers": first.bootstrap_servers})
-        words = rf"{tmp_path} is in use by a broker, process {os.getpid()} on .*; stop that process, .* \(--data\)"
-        with pytest.raises(TocsinError, match=words):
-            Broker(tmp_path).start()
-        assert (tmp_path / "server.properties").read_bytes() == before
-        admin.create_topics([NewTopic("after", 1, 1)])["after"].result()
-        assert first.running
-    with Broker(tmp_path):
-        pass
+    before = (folder / "server.properties").read_bytes()
+    admin = AdminClient({"bootstrap.servers": dashed.bootstrap_servers})
+    words = rf"{folder} is in use by a broker, process {os.getpid()} on .*; stop that process, .* \(--data\)"
+    with pytest.raises(TocsinError, match=words):
+        Broker(folder).start()
+    assert (folder / "server.properties").read_bytes() == before
+    admin.create_topics([NewTopic("after", 1, 1)])["after"].result()
+    assert dashed.running
 
 
 def test_folder_stays_locked_while_the_broker_outlives_its_owner(tmp_path: Path) -> None:
@@ -151,6 +163,8 @@ def test_folder_stays_locked_while_the_broker_outlives_its_owner(tmp_path: Path)
     finally:
         broker.close()
     assert read_holder(tmp_path) is None
+    with Broker(tmp_path):
+        pass
 
 
 def test_unwritable_data_folder_is_rejected_with_a_remedy(tmp_path: Path) -> None:
@@ -215,11 +229,10 @@ def test_start_times_out_if_the_broker_is_silent_or_unregistered(
         broker._await_ready()
 
 
-def test_status_works_on_a_cluster_that_never_had_a_group() -> None:
+def test_status_works_on_a_cluster_that_never_had_a_group(dashed: Broker) -> None:
     """Run in a subprocess, because a librdkafka bug can crash the caller."""
-    with Broker() as broker:
-        settings = {"TOCSIN_KAFKA__BOOTSTRAP_SERVERS": broker.bootstrap_servers}
-        assert console.tocsin("topics", seconds=60, **settings).returncode == 0
-        result = console.tocsin("status", "--json", seconds=60, **settings)
-        assert (result.returncode, result.stderr) == (3, "")
-        assert [group["lag"] for group in json.loads(result.stdout)["groups"]] == [0, 0]
+    settings = {"TOCSIN_KAFKA__BOOTSTRAP_SERVERS": dashed.bootstrap_servers}
+    assert console.run_command("topics", **settings).returncode == 0
+    result = console.tocsin("status", "--json", seconds=60, **settings)
+    assert (result.returncode, result.stderr) == (3, "")
+    assert [group["lag"] for group in json.loads(result.stdout)["groups"]] == [0, 0]

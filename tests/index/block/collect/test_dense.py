@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
+from itertools import product
+
 import numpy as np
 import pytest
 from hypothesis import given, settings
@@ -175,28 +178,28 @@ def test_results_do_not_depend_on_piece_and_run_sizes(
     assert (out.run is not None) == in_runs, "scores are run-length encoded only if there are few"
 
 
-@pytest.mark.parametrize("tile", [100, 1 << 16])
 @pytest.mark.parametrize("density", [0.002, 0.02, 0.5, 0.97, 0.999])
 @pytest.mark.parametrize("apart", [1, 900, 1030, 5000])
-@pytest.mark.parametrize("short", [False, True])
 def test_every_extraction_strategy_handles_small_and_large_ordinal_gaps(
-    tile: int, density: float, apart: int, short: bool, monkeypatch: pytest.MonkeyPatch
+    density: float, apart: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The ordinals of 64 hits span just under or over 16 bits, and some words are empty.
 
     The bitmaps are long enough to flush the staging buffer. Both settings of `has_fast_deltas` run on any processor.
     """
-    for module in (dense, extract):
-        monkeypatch.setattr(module, "has_fast_deltas", lambda: short)
-    monkeypatch.setattr(dense, "_PIECE_HITS", tile)
     monkeypatch.setattr(dense, "_MIN_RUN_HITS", 1)
     rng = np.random.default_rng(apart)
     matched = rng.random((4500, 64)) < density
     rows = [(2 * apart * i, 5 if i < 3700 else 4, np.flatnonzero(matched[i]).tolist()) for i in range(4500)]
     ordinals = OrdinalLists(np.zeros(1, np.int64), np.zeros(0, np.int32), 4500 * apart)
     hits = [row for row in rows if row[2]]
-    out = write_matches([_part(_hits(hits, 1), len(hits), FIRST, 64, ordinals)], ORDER)
-    assert _as_tuples(out) == _expected(hits)
+    given, expected = _hits(hits, 1), np.array(_expected(hits)).T
+    for tile, short in product((100, 1 << 16), (False, True)):
+        monkeypatch.setattr(dense, "_PIECE_HITS", tile)
+        for module in (dense, extract):
+            monkeypatch.setattr(module, "has_fast_deltas", lambda short=short: short)
+        out = write_matches([_part(deepcopy(given), len(hits), FIRST, 64, ordinals)], ORDER)
+        assert np.array_equal(list(out.rows()), expected), (tile, short)
 
 
 def test_no_hits_give_no_matches() -> None:
