@@ -14,7 +14,9 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Subscription
 from tocsin.stream.client.connection import Connection
-from tocsin.stream.client.reader import read_topic
+from tocsin.stream.client.reader import explained_errors, read_topic
+from tocsin.stream.client.sharing import SharedCall
+from tocsin.stream.common import deadline
 from tocsin.stream.common.offsets import covers
 from tocsin.stream.config.query_names import state_topic_of
 from tocsin.stream.config.secrets import resolve_table
@@ -43,46 +45,51 @@ class Catalog:
         self._connection = connection
         self._source = connection.settings.topics.subscriptions
         self._topic = state_topic_of(connection.settings)
-        self._lock = threading.Lock()
+        self._lock = threading.Lock()  # guards the store, and is never held while waiting for the brokers
+        self._refresh = SharedCall(self._update, f"the brokers, or for {self._topic} to be read")
         self._store = StateStore(None)
         self._refreshed_at = 0.0
 
     def get(self, key: bytes) -> Subscription | None:
         """Return the subscription with this id, if there is one."""
+        self._refresh()
         with self._lock:
-            self._refresh()
             entry = self._store.get([key]).get(key, Entry())
         return self._decode(key, entry) if entry.is_live else None
 
     def page(self, after: bytes, limit: int | None, labels: Mapping[str, str]) -> list[Subscription]:
         """Return the first subscriptions with a higher id than ``after`` that have all these labels."""
-        with self._lock:
-            self._refresh()
-            found = (self._decode(key, entry) for key, entry in self._entries(after) if _may_have(entry, labels))
-            return list(islice((one for one in found if labels.items() <= one.labels.items()), limit))
+        found = (self._decode(key, entry) for key, entry in self._entries(after) if _may_have(entry, labels))
+        return list(islice((one for one in found if labels.items() <= one.labels.items()), limit))
 
     def entries(self) -> Iterator[tuple[bytes, Entry]]:
-        """Yield every id's entry. Other queries wait until the iteration ends."""
-        with self._lock:
-            self._refresh()
-            yield from self._entries(b"")
+        """Yield every id's entry, as of this call or later."""
+        return self._entries(b"")
 
     def close(self) -> None:
         """Release the copy."""
-        with self._lock:
+        with deadline.holding(self._refresh.lock, "a lookup"):
             self._reset("")
 
     def _entries(self, after: bytes) -> Iterator[tuple[bytes, Entry]]:
-        for keys in self._store.ids(after):
-            entries = self._store.get(keys)
+        self._refresh()
+        while True:
+            with deadline.holding(self._lock, "the search of the subscriptions"):
+                keys = next(self._store.ids(after), [])
+                entries = self._store.get(keys)
+            if not keys:
+                return
             yield from ((key, entries[key]) for key in keys)
+            after = keys[-1]
 
     def _reset(self, identity: str) -> None:
-        self._store.close()
-        self._store = StateStore(None)
-        self._store.status = Status(identity)
+        with self._lock:
+            self._store.close()
+            self._store = StateStore(None)
+            self._store.status = Status(identity)
+        self._refreshed_at = time.time()
 
-    def _refresh(self) -> None:
+    def _update(self) -> None:
         connection = self._connection
         connection.ensure_topic(self._source)
         indexed = connection.indexed()  # first, because the job writes the state before it commits
@@ -108,12 +115,14 @@ class Catalog:
         store, end = self._store, self._connection.end(self._topic)
         for records in read_topic(self._connection, self._topic, end, {0: store.status.restored}):
             try:
-                store.restore(records)
+                with self._lock:
+                    store.restore(records)
             except msgspec.DecodeError as error:
                 raise TocsinError(
                     f"{self._topic} has a record that the job did not write ({error}); correct topics.state"
                 ) from error
-        store.status.restored, self._refreshed_at = end[0], time.time()
+            store.status.restored = (records[-1].offset() or 0) + 1  # if this lookup times out, the next continues here
+        store.status.restored, self._refreshed_at = max(store.status.restored, end[0]), time.time()
 
     def _no_state(self, problem: str) -> TocsinError:
         return TocsinError(
@@ -130,7 +139,9 @@ class Catalog:
         registry = tuple(sorted(resolve_table("registry", settings.registry).items()))
         decode = subscription_decoder(Decoding(settings.subscriptions.format, None, registry, NO_LIMITS))
         where = self._source, entry.partition, entry.offset, entry.offset + 1
-        if records := [record for batch in read_range(clients.reader(settings), *where) for record in batch]:
+        with explained_errors(settings, [self._source]):
+            records = [record for batch in read_range(clients.reader(settings), *where) for record in batch]
+        if records:
             return decode(key.decode(), records[0].value() or b"")
         raise TocsinError(
             f"the subscription {key.decode()!r:.80} is too large for {self._topic}, and compaction has removed it from "

@@ -20,7 +20,7 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.records import Mode, Notification
 from tocsin.stream.client import encoding, replacement
-from tocsin.stream.client.acceptance import Acceptance
+from tocsin.stream.client.acceptance import Acceptance, Outcomes
 from tocsin.stream.client.catalog import Catalog
 from tocsin.stream.client.closeable import Closeable
 from tocsin.stream.client.connection import Connection
@@ -79,6 +79,7 @@ class Client(Closeable):
             )
         self.connection = Connection(self.settings)
         self._catalog = Catalog(self.connection)
+        self._outcomes = Outcomes(self.connection)
 
     def close(self) -> None:
         """Close the connections. Streams are closed separately."""
@@ -197,20 +198,27 @@ class Client(Closeable):
         value = encoding.event_value(event, self.settings)
         return _send(self.event_sender(), None if key is None else _bytes(key), value)
 
-    def publish_many(self, events: Iterable[EventInput]) -> int:
-        """Send events without keys and return their number. This is much faster than calling `publish` in a loop.
+    def publish_many(self, events: Iterable[EventInput], *, keys: Iterable[str | bytes | None] | None = None) -> int:
+        """Send events and return their number. This is much faster than calling `publish` in a loop.
+
+        ``keys`` has one key, or None, for each event.
 
         Raises
         ------
         ValidationError
             An event is invalid; the message names its position. The events before it have been published.
+        ValueError
+            ``keys`` has another length than ``events``. This is detected only when the shorter one ends.
         """
         if isinstance(events, Mapping | JsonText):
             raise TypeError("publish_many takes an iterable of events; use publish for a single event")
+        if isinstance(keys, str | bytes):
+            raise TypeError("keys takes one key for each event; pass a list")
+        pairs = ((event, None) for event in events) if keys is None else zip(events, keys, strict=True)
         with self.event_sender() as sender:
-            for position, event in enumerate(events):
+            for position, (event, key) in enumerate(pairs):
                 try:
-                    sender.send(None, encoding.event_value(event, self.settings))
+                    sender.send(None if key is None else _bytes(key), encoding.event_value(event, self.settings))
                 except ValidationError as error:
                     sender.flush()
                     raise ValidationError(error.code, f"event {position}: {error.message}", error.path) from None
@@ -234,9 +242,9 @@ class Client(Closeable):
         Parameters
         ----------
         subscription
-            Return only the matches of this id.
+            Return only the matches of this id, from ``topics.notifications`` and all of ``topics.outputs``.
         topic
-            Read this topic of ``topics.outputs`` instead of ``topics.notifications``.
+            Read only this topic.
         from_beginning
             Start at the oldest retained notification instead.
         timeout
@@ -246,11 +254,18 @@ class Client(Closeable):
         def decode(record: Message) -> list[Notification]:
             return [one for one in decode_matches(record.value()) or () if subscription in (None, one.subscription)]
 
-        return Stream(self.notification_reader(topic, from_beginning), decode, timeout)
+        return Stream(self.notification_reader(topic, from_beginning, subscription is not None), decode, timeout)
 
-    def notification_reader(self, topic: str | None, from_beginning: bool) -> TopicReader:
-        """Return a reader for the undecoded records of an output topic."""
-        return TopicReader(self.settings, topic or self.settings.topics.notifications, from_beginning, self.connection)
+    def notification_reader(self, topic: str | None, from_beginning: bool, all_outputs: bool = False) -> TopicReader:
+        """Return a reader for the undecoded records of an output topic.
+
+        Without a ``topic``, it reads ``topics.notifications``, and with ``all_outputs`` also ``topics.outputs``. A
+        subscription can move among these at any time, so its matches can be in any of them.
+        """
+        topics = self.settings.topics
+        outputs = topics.notification_topics if all_outputs and not topic else ()
+        others = [name for name in outputs if name != topics.notifications]
+        return TopicReader(self.settings, topic or topics.notifications, from_beginning, self.connection, others=others)
 
     def dead_letters(
         self,
@@ -291,7 +306,7 @@ class Client(Closeable):
         sender = Sender(self.settings, self.settings.topics.subscriptions, self.connection)
         if wait_seconds is None:
             return _send(sender, key, value)
-        acceptance = Acceptance(self.connection)
+        acceptance = Acceptance(self.connection, self._outcomes)
         receipt = _send(sender, key, value)
         acceptance.confirm(key, receipt, wait_seconds)
         return receipt
@@ -330,7 +345,7 @@ def _spell(value: object) -> str:
 
 def _send(sender: Sender, key: bytes | None, value: bytes | None) -> Receipt:
     with sender:
-        sender.send(key, value)
+        sender.send_alone(key, value)
     assert sender.last is not None
     return Receipt(sender.topic, sender.last.partition() or 0, sender.last.offset() or 0)
 

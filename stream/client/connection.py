@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.client.sharing import BROKERS, Lazy, Resource, SharedCall
+from tocsin.stream.common import deadline
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.query_names import SUBSCRIPTIONS, group_of
@@ -17,31 +17,9 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.errors import AUTHORIZATION_ERRORS
 from tocsin.stream.kafka.topics import ensure_topics
 
+__all__ = ["ACKNOWLEDGE_SECONDS", "Connection", "Lazy", "Resource"]
+
 ACKNOWLEDGE_SECONDS = 30.0
-
-Resource = TypeVar("Resource")
-
-
-class Lazy(Generic[Resource]):
-    """A resource that is created on first use. Thread-safe."""
-
-    def __init__(self, create: Callable[[], Resource]) -> None:
-        self._create = create
-        self._lock = threading.Lock()
-        self._resource: Resource | None = None
-
-    def __call__(self) -> Resource:
-        """Return the resource."""
-        with self._lock:
-            if self._resource is None:
-                self._resource = self._create()
-            return self._resource
-
-    def discard(self) -> Resource | None:
-        """Forget the resource and return it, if it exists. The next use creates another."""
-        with self._lock:
-            resource, self._resource = self._resource, None
-        return resource
 
 
 class Connection:
@@ -60,6 +38,8 @@ class Connection:
         self.metadata = Lazy(self._connect)
         self.producer = Lazy(self._create_producer)
         self._group = Lazy(lambda: Consumer(clients.group_reader(settings, group_of(settings, SUBSCRIPTIONS))))
+        self._indexed = SharedCall(self._fetch_indexed)
+        self._creating = threading.Lock()
         self.log = log
         self._topics: set[str] = set()
 
@@ -73,7 +53,7 @@ class Connection:
 
     def has_topic(self, topic: str) -> bool:
         """Return whether a topic exists and is visible. It lists all topics, because asking for one can create it."""
-        listing = self.metadata().ask(lambda admin: admin.list_topics(timeout=clients.REQUEST_SECONDS), topic)
+        listing = self.metadata().ask(lambda admin: admin.list_topics(timeout=clients.request_seconds()), topic)
         self._topics = set(listing.topics)
         return topic in listing.topics
 
@@ -84,7 +64,11 @@ class Connection:
         subscriptions. If the topic exists, no other request is made, so permission to write to it is sufficient.
         """
         self.metadata()
-        if topic not in self._topics and not self.has_topic(topic):
+        if topic in self._topics:
+            return
+        with deadline.holding(self._creating, BROKERS):
+            if self.has_topic(topic):
+                return
             names = self.settings.topics
             if topic not in (*names.event_topics, names.subscriptions, *names.notification_topics, names.dead_letters):
                 raise TocsinError(f"the topic {topic} does not exist or is hidden from this client; check its name")
@@ -106,6 +90,9 @@ class Connection:
 
     def indexed(self) -> Offsets:
         """Return the subscription query's committed offsets. Each record below them is indexed or a dead letter."""
+        return self._indexed()
+
+    def _fetch_indexed(self) -> Offsets:
         topic, group = self.settings.topics.subscriptions, group_of(self.settings, SUBSCRIPTIONS)
         partitions = range(self.metadata().partitions(topic))
 
@@ -122,7 +109,8 @@ class Connection:
 
     def close(self) -> None:
         """Close the Kafka clients."""
-        if (group := self._group.discard()) is not None:
-            group.close()
+        with deadline.holding(self._indexed.lock, BROKERS):
+            if (group := self._group.discard()) is not None:
+                group.close()
         self.producer.discard()
         self.metadata.discard()

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Message, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, KafkaException, Message
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.closeable import Closeable
 from tocsin.stream.client.connection import Connection
+from tocsin.stream.client.topic_watch import TopicWatch
 from tocsin.stream.common.offsets import Offsets, covers
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.errors import as_acl_error
+from tocsin.stream.kafka.ranges import PartitionReader
 from tocsin.stream.workers.entries import Entry, write_entry
 
 MAX_POLL_RECORDS = 500
@@ -25,7 +27,7 @@ STALL_SECONDS = 75.0
 
 
 class TopicReader(Closeable):
-    """Reads committed records from all partitions of a topic. Use it as a context manager.
+    """Reads committed records from all partitions of a topic, including those added later. Use it as a context manager.
 
     Parameters
     ----------
@@ -41,6 +43,8 @@ class TopicReader(Closeable):
         The offsets to start at in some partitions, instead of the oldest record.
     uncommitted
         Also read the records of open and aborted transactions.
+    others
+        Further topics for `read`. One that is missing or hidden is read once it appears.
     """
 
     def __init__(
@@ -51,21 +55,31 @@ class TopicReader(Closeable):
         connection: Connection | None = None,
         start: Offsets | None = None,
         uncommitted: bool = False,
+        others: Sequence[str] = (),
     ) -> None:
         connection = connection or Connection(settings)
         connection.ensure_topic(topic)
-        self._settings, self._topic = settings, topic
-        self._end = connection.stable_end(topic)
+        self._settings, self._topics = settings, (topic, *others)
+        self._end = _positions(topic, connection.stable_end(topic))
+        ends = dict(self._end)
+        for other in filter(connection.has_topic, others):
+            ends |= _positions(other, connection.stable_end(other))
         # Explicit offsets: OFFSET_END is resolved lazily and could skip records produced after this call.
-        self._next = dict.fromkeys(self._end, 0) | (start or {}) if from_beginning else dict(self._end)
+        first = dict.fromkeys(ends, 0) | _positions(topic, start or {}) if from_beginning else ends
         isolation = {"isolation.level": "read_uncommitted"} if uncommitted else {}
-        self._consumer = Consumer(clients.reader(settings, from_beginning=True) | isolation)
-        self._consumer.assign([TopicPartition(topic, p, at or OFFSET_BEGINNING) for p, at in self._next.items()])
+        configuration = clients.reader(settings, from_beginning=True) | isolation
+        self._reader = PartitionReader(configuration, {key: at or OFFSET_BEGINNING for key, at in first.items()})
+        self._watch = TopicWatch(connection, self._topics)
 
     @property
     def at_end(self) -> bool:
         """Whether every record that could be read when the reader was created has been read."""
-        return covers(self._next, self._end)
+        return not self._reader.behind(self._end)
+
+    @property
+    def outage(self) -> TocsinError | None:
+        """An error if `read` has found that the brokers do not answer. Reading resumes when they return."""
+        return self._watch.outage
 
     def read(self, seconds: float) -> list[Message]:
         """Return records as soon as any arrive, or an empty list after ``seconds``.
@@ -73,10 +87,11 @@ class TopicReader(Closeable):
         Raises
         ------
         TocsinError
-            The consumer reported an error that cannot be retried.
+            The consumer reported an error that cannot be retried, or the topic was deleted.
         """
-        found = clients.poll_available(self._consumer, seconds, MAX_POLL_RECORDS)
-        return [record for record in found if self._is_record(record)]
+        self._reader.add({key: OFFSET_BEGINNING for key in self._watch.poll() if key not in self._reader.positions})
+        with explained_errors(self._settings, self._topics):
+            return self._reader.poll(seconds, MAX_POLL_RECORDS)
 
     def read_to(self, end: Offsets | None = None) -> Iterator[list[Message]]:
         """Yield records until ``end`` is reached, by default that of `at_end`. Some later ones can be included.
@@ -84,35 +99,31 @@ class TopicReader(Closeable):
         Raises
         ------
         TocsinError
-            As for `read`, or nothing arrived for `STALL_SECONDS`.
+            The consumer reported an error that cannot be retried, or nothing arrived for `STALL_SECONDS`.
         """
-        deadline = time.monotonic() + STALL_SECONDS
-        end = self._end if end is None else end
-        while behind := {p: self._next.get(p, 0) for p in end if self._next.get(p, 0) < end[p]}:
-            if time.monotonic() > deadline:
-                partition, offset = min(behind.items())
-                raise TocsinError(
-                    f"cannot read {self._topic} past offset {offset:,} of partition {partition}: a transaction is "
-                    f"still open there, or the brokers do not respond; try again later"
-                )
-            if records := self.read(POLL_SECONDS):
-                yield records
-            if any(self._next.get(p, 0) > offset for p, offset in behind.items()):
-                deadline = time.monotonic() + STALL_SECONDS
-
-    def _is_record(self, record: Message) -> bool:
-        error = record.error()
-        if error is None or error.code() == KafkaError._PARTITION_EOF:
-            # The offset of a partition's end is past the transaction markers, which are never delivered.
-            self._next[record.partition() or 0] = (record.offset() or 0) + (error is None)
-        elif error.fatal() or not error.retriable():
-            denied = as_acl_error(self._settings, error, "Read", self._topic)
-            raise TocsinError(f"cannot read {self._topic}: {denied or error.str()}")
-        return error is None
+        goal = self._end if end is None else _positions(self._topics[0], end)
+        with explained_errors(self._settings, self._topics):
+            yield from self._reader.read_to(goal, STALL_SECONDS, MAX_POLL_RECORDS)
 
     def close(self) -> None:
         """Close the consumer."""
-        self._consumer.close()
+        self._reader.close()
+
+
+def _positions(topic: str, offsets: Offsets) -> dict[clients.PartitionKey, int]:
+    return {(topic, partition): offset for partition, offset in offsets.items()}
+
+
+@contextmanager
+def explained_errors(settings: Settings, topics: Sequence[str]) -> Iterator[None]:
+    """Turn the errors of a consumer of these topics into `TocsinError`."""
+    try:
+        yield
+    except KafkaException as failure:
+        error, names = failure.args[0], " or ".join(topics)
+        raise TocsinError(
+            f"cannot read {names}: {as_acl_error(settings, error, 'Read', names) or error.str()}"
+        ) from failure
 
 
 def read_topic(

@@ -69,12 +69,14 @@ class _Present(NamedTuple):
     """What the topics hold for an id.
 
     ``may_be_live`` is true if the id has a subscription, or a record that could become one. ``fingerprint`` is set only
-    if the job has accepted the id's latest record.
+    if the job has accepted the id's latest record. ``is_rejected`` is true if the job has rejected all such records:
+    they need a tombstone, since a rebuild with other limits could accept them, but they are not subscriptions.
     """
 
     latest: Entry
     may_be_live: bool
     fingerprint: bytes | None = None
+    is_rejected: bool = False
 
 
 _ABSENT = _Present(Entry(), may_be_live=False)
@@ -110,7 +112,8 @@ def _read_present(connection: Connection, catalog: Catalog) -> tuple[dict[bytes,
     The subscriptions topic has the records that the job has not read yet. The state topic tells which were accepted,
     and has the subscriptions whose tombstones have expired unread. Without it, no record counts as unchanged.
     """
-    topic, accepted = connection.settings.topics.subscriptions, _read_accepted(catalog)
+    topic = connection.settings.topics.subscriptions
+    accepted, indexed = _read_accepted(connection, catalog)
     present, compacted, end = dict(accepted), set(accepted), connection.end(topic)
     placing = PartitionCheck(connection.settings.subscriptions.partitioner, len(end))
     for record in chain.from_iterable(read_topic(connection, topic, end)):
@@ -122,22 +125,26 @@ def _read_present(connection: Connection, catalog: Catalog) -> tuple[dict[bytes,
             old = present.get(key, _ABSENT)
             removes = record.value() is None and placing.allows(key, write.partition)
             may_be_live = known is not None or (not removes if supersedes(write, old.latest) else old.may_be_live)
-            present[key] = _Present(merge(old.latest, write), may_be_live)
+            is_read = write.offset < indexed.get(write.partition, 0)
+            is_rejected = known is None and is_read and (old.is_rejected or not old.may_be_live)
+            present[key] = _Present(merge(old.latest, write), may_be_live, is_rejected=is_rejected)
     for key in compacted:  # its tombstone may have expired unread, and a rebuild would then drop it
         present[key] = present[key]._replace(fingerprint=None)
     return present, end
 
 
-def _read_accepted(catalog: Catalog) -> dict[bytes, _Present]:
-    """Return the subscriptions in the state topic, or none if it cannot be read."""
+def _read_accepted(connection: Connection, catalog: Catalog) -> tuple[dict[bytes, _Present], dict[int, int]]:
+    """Return the subscriptions in the state topic and offsets that it covers, or neither if it cannot be read."""
     accepted: dict[bytes, _Present] = {}
     with suppress(TocsinError):
+        indexed = connection.indexed()
         for key, entry in catalog.entries():
             if entry.is_live:
                 # An id that may have a later, rejected record is written again, so that no replay can restore that.
                 body = entry.record if entry.read == {entry.partition: entry.offset} and not entry.seeded else None
                 accepted[key] = _Present(_position(entry), True, body and _fingerprint(body))
-    return accepted
+        return accepted, indexed
+    return accepted, {}
 
 
 def _difference(
@@ -148,10 +155,12 @@ def _difference(
         return Write(key, value, _HEADERS, present.get(key, _ABSENT).latest.partition if any_partition else -1)
 
     live = {key: found.fingerprint for key, found in present.items() if found.may_be_live}
-    added = [write(key, value) for key, (value, _) in new.items() if key not in live]
-    changed = [write(key, new[key][0]) for key in new if key in live and live[key] != new[key][1]]
+    counted = {key for key in live if not present[key].is_rejected}
+    added = [write(key, value) for key, (value, _) in new.items() if key not in counted]
+    changed = [write(key, new[key][0]) for key in new if key in counted and live[key] != new[key][1]]
     removed = [write(key, None) for key in live if key not in new]
-    result = Replacement(len(added), len(changed), len(removed), len(new) - len(added) - len(changed))
+    gone = sum(key not in new for key in counted)
+    result = Replacement(len(added), len(changed), gone, len(new) - len(added) - len(changed))
     return [*added, *changed, *removed], result
 
 

@@ -8,10 +8,15 @@ from typing import Any, Self
 
 from confluent_kafka import KafkaError, KafkaException, Message
 
-from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.connection import ACKNOWLEDGE_SECONDS, Connection
+from tocsin.stream.common import deadline
+from tocsin.stream.common.wording import format_count
 from tocsin.stream.config.settings import Settings
-from tocsin.stream.kafka.errors import as_acl_error
+from tocsin.stream.kafka.errors import SIZE_REMEDY, as_acl_error
+
+BROKER_LIMIT = 2**20
+"""About the default of a topic's ``max.message.bytes``."""
 
 
 class Sender:
@@ -33,6 +38,8 @@ class Sender:
         self._producer = self._connection.producer()
         self._error: KafkaError | None = None
         self._sent = 0
+        # Leaves room for the framing that Kafka counts against its limit.
+        self._large_bytes = 0.9 * min(settings.limits.record_bytes, BROKER_LIMIT)
         self.topic = topic
         self.acknowledged = 0
         self.last: Message | None = None
@@ -44,16 +51,40 @@ class Sender:
 
         Raises
         ------
+        ValidationError
+            This record is too large for Kafka. Further ones can be sent.
         TocsinError
             This record or an earlier one could not be delivered.
         """
+        if len(key or b"") + len(value or b"") > self._large_bytes:
+            self.send_alone(key, value, **options)
+        else:
+            self._queue(key, value, options)
+
+    def send_alone(self, key: bytes | None, value: bytes | None, **options: Any) -> None:
+        """Like `send`, but wait for the acknowledgement. Brokers reject whole batches, so only this tells the cause."""
+        self.flush()
+        self._queue(key, value, options)
+        try:
+            self.flush()
+        except TocsinError:
+            if self._error is None or self._error.code() != KafkaError.MSG_SIZE_TOO_LARGE:
+                raise
+            self._error, self._sent = None, self._sent - 1
+            raise self._size_error(key, value) from None
+
+    def _queue(self, key: bytes | None, value: bytes | None, options: dict[str, Any]) -> None:
         while True:
             self.serve(0)
             try:
                 self._producer.produce(self.topic, value, key, on_delivery=self._delivered, **options)
             except BufferError:
+                if deadline.has_passed():
+                    raise TocsinError("too many records await the brokers; check them and try again") from None
                 self.serve(0.1)
             except KafkaException as error:
+                if error.args[0].code() == KafkaError.MSG_SIZE_TOO_LARGE:
+                    raise self._size_error(key, value) from None
                 raise self._delivery_error(error.args[0]) from error
             else:
                 self._sent += 1
@@ -67,10 +98,13 @@ class Sender:
 
     def flush(self) -> None:
         """Wait until every queued record is acknowledged."""
-        deadline = time.monotonic() + ACKNOWLEDGE_SECONDS + 5
+        end = time.monotonic() + ACKNOWLEDGE_SECONDS + 5
         while left := self._sent - self.acknowledged:
-            if time.monotonic() > deadline:
-                raise TocsinError(f"{left} records were not acknowledged; check the brokers and try again")
+            if time.monotonic() > end or deadline.has_passed():
+                raise TocsinError(
+                    f"the brokers have not acknowledged {format_count(left, 'record')}, which may still be delivered; "
+                    f"check the brokers and try again"
+                )
             self._producer.flush(0.05)
             self.serve(0)
 
@@ -83,7 +117,7 @@ class Sender:
         if kind is None:
             self.flush()
         else:
-            self._producer.flush(2)
+            self._producer.flush(deadline.left(2) if self._sent > self.acknowledged else 0)
 
     def _delivered(self, error: KafkaError | None, record: Message) -> None:
         if error is None:
@@ -92,8 +126,18 @@ class Sender:
         elif self._error is None:
             self._error = error
 
+    def _size_error(self, key: bytes | None, value: bytes | None) -> ValidationError:
+        kind = "subscription" if self.topic == self._connection.settings.topics.subscriptions else "event"
+        size = len(key or b"") + len(value or b"")
+        return ValidationError(
+            f"{kind}.record_too_large",
+            f"the {kind} has {size:,} bytes with its key, which is too large for a Kafka record in {self.topic}; "
+            f"{SIZE_REMEDY}",
+        )
+
     def _delivery_error(self, error: KafkaError) -> TocsinError:
         if error.fatal() or error.code() == KafkaError._FATAL:
             self._connection.producer.discard()
         denied = as_acl_error(self._connection.settings, error, "Write", self.topic)
-        return TocsinError(f"cannot deliver a record to {self.topic}: {denied or error.str()}")
+        remedy = f"; {SIZE_REMEDY}" if error.code() == KafkaError.MSG_SIZE_TOO_LARGE else ""
+        return TocsinError(f"cannot deliver a record to {self.topic}: {denied or error.str()}{remedy}")

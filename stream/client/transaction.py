@@ -12,7 +12,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.connection import Connection
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.dead_letter_record import Headers
-from tocsin.stream.kafka.errors import as_acl_error
+from tocsin.stream.kafka.errors import SIZE_REMEDY, as_acl_error
 
 ATTEMPTS = 3
 """Maximum attempts at a retriable call."""
@@ -116,5 +116,7 @@ class Transactions:
         cause = as_acl_error(self._settings, error, "Write", resource) or f"{error.str()}; try again"
         if error.code() in (KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH):
             cause = f"another {self._purpose} has started, or it took longer than job.transaction_timeout_ms; try again"
+        elif error.code() == KafkaError.MSG_SIZE_TOO_LARGE:
+            cause = f"a subscription is too large for a Kafka record; {SIZE_REMEDY}"
         outcome = "may or may not have been committed" if in_doubt else "failed and changed nothing"
         return TocsinError(f"the {self._purpose} {outcome}: {cause}")

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from tocsin.stream.monitoring.status import GroupStatus, Rates, Status
 
 NOT_RUNNING = 3
-"""Exit code when no job is running; service managers use the same code."""
+"""Exit code when no job is running or Kafka does not answer; service managers use the same code."""
 
 SLOW_BATCH_SECONDS = 10
 
@@ -32,7 +32,8 @@ def status(
 ) -> None:
     """Show whether the job is running, its consumer lag, its index and its rates.
 
-    The exit code is 0 if the job is running and 3 if it is not, or is stalled. The index and the lag are always shown.
+    The exit code is 0 if the job is running, and 3 if it is not, is stalled, or Kafka does not answer. The index and
+    the lag are shown in any state of the job.
     """
     if endpoint is not None and not endpoint.startswith(("http://", "https://")):
         raise typer.BadParameter(

@@ -18,6 +18,7 @@ from confluent_kafka import (
 )
 from confluent_kafka.admin import AdminClient, ListOffsetsResultInfo, OffsetSpec
 
+from tocsin.stream.common import deadline
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.secrets import resolve_table
 from tocsin.stream.config.settings import Settings
@@ -93,6 +94,11 @@ knows no leader of any requested partition.
 """
 
 
+def request_seconds() -> float:
+    """Return the timeout for a request, within the caller's deadline. It is never 0, which can mean no timeout."""
+    return max(0.05, deadline.left(REQUEST_SECONDS))
+
+
 def admin(settings: Settings, contact: ConnectionErrors | None = None) -> AdminClient:
     """Create an admin client. Its connection errors are passed to ``contact`` when it is polled.
 
@@ -119,15 +125,15 @@ def connect(settings: Settings, seconds: float | None = None) -> set[str]:
     check_callback(resolve_table("kafka.client", settings.kafka.client))
     contact = ConnectionErrors()
     client = admin(settings, contact)
-    seconds = CONNECT_SECONDS if seconds is None else seconds
-    deadline, timeout = time.monotonic() + seconds, min(FIRST_ANSWER_SECONDS, seconds)
+    seconds = deadline.left(CONNECT_SECONDS if seconds is None else seconds)
+    end, timeout = time.monotonic() + seconds, min(FIRST_ANSWER_SECONDS, seconds)
     while True:
         try:
-            return set(client.list_topics(timeout=timeout).topics)
+            return set(client.list_topics(timeout=min(timeout, max(0.05, end - time.monotonic()))).topics)
         except KafkaException as error:
             client.poll(0)
             contact.check(settings)
-            if time.monotonic() >= deadline:
+            if time.monotonic() >= end:
                 raise unreachable_error(settings, error) from error
             if error.args[0].code() == KafkaError._TIMED_OUT:  # connected and authenticated, but the broker is slow
                 timeout = seconds
@@ -183,14 +189,14 @@ class BrokerMetadata:
         """Fetch a topic's current number of partitions; 0 if the topic does not exist."""
 
         def count(admin: AdminClient) -> int:
-            found = admin.list_topics(topic, REQUEST_SECONDS).topics[topic]
+            found = admin.list_topics(topic, request_seconds()).topics[topic]
             if found.error is not None and found.error.code() != KafkaError.UNKNOWN_TOPIC_OR_PART:
                 raise KafkaException(found.error)
             return len(found.partitions)
 
         partitions = self.ask(count, topic)
-        deadline = time.monotonic() + MISSING_SECONDS
-        while not partitions and topic in self._existed and time.monotonic() < deadline:
+        end = time.monotonic() + MISSING_SECONDS
+        while not partitions and topic in self._existed and time.monotonic() < end:
             time.sleep(0.05)
             partitions = self.ask(count, topic)
         (self._existed.add if partitions else self._existed.discard)(topic)
@@ -241,13 +247,13 @@ def list_offsets(
 ) -> dict[PartitionKey, int]:
     """Request one offset per partition, without retries; wrap the call in `retry_transient`."""
     request = {TopicPartition(*place): spec for place in places}
-    answers = admin.list_offsets(request, isolation_level=isolation, request_timeout=REQUEST_SECONDS)
+    answers = admin.list_offsets(request, isolation_level=isolation, request_timeout=request_seconds())
     try:
         return {(place.topic, place.partition): _offset(place, answer.result()) for place, answer in answers.items()}
     except KafkaException as error:
         if error.args[0].code() in TRANSIENT_ERRORS:
             for topic in {place.topic for place in request}:  # or the retry uses the cached leader and epoch
-                admin.list_topics(topic, REQUEST_SECONDS)
+                admin.list_topics(topic, request_seconds())
         raise
 
 
@@ -265,14 +271,15 @@ def retry_transient(ask: Callable[[], Answer], seconds: float | None = None) -> 
     Raises
     ------
     KafkaException
-        The error is not transient, or it lasted longer than ``seconds`` (default `RETRY_SECONDS`).
+        The error is not transient, or it lasted longer than ``seconds`` (default `RETRY_SECONDS`) or the
+        caller's deadline.
     """
-    deadline = time.monotonic() + (RETRY_SECONDS if seconds is None else seconds)
+    end = time.monotonic() + (RETRY_SECONDS if seconds is None else seconds)
     while True:
         try:
             return ask()
         except KafkaException as error:
-            if error.args[0].code() not in TRANSIENT_ERRORS or time.monotonic() > deadline:
+            if error.args[0].code() not in TRANSIENT_ERRORS or time.monotonic() > end or deadline.has_passed():
                 raise
         time.sleep(0.02)
 
@@ -286,7 +293,7 @@ def committed_offsets(group: Consumer, topic: str, partitions: Iterable[int]) ->
         The request failed, for all partitions or for one. A failed partition may still have a committed offset.
     """
     found: Offsets = {}
-    for place in group.committed([TopicPartition(topic, partition) for partition in partitions], REQUEST_SECONDS):
+    for place in group.committed([TopicPartition(topic, partition) for partition in partitions], request_seconds()):
         if place.error is not None:
             raise KafkaException(place.error)
         if place.offset >= 0:
@@ -298,7 +305,7 @@ def committed_metadata(group: Consumer, topic: str) -> str:
     """Return the metadata of a group's offset in a topic's first partition, retrying like `retry_transient`."""
 
     def ask() -> str:
-        [place] = group.committed([TopicPartition(topic, 0)], REQUEST_SECONDS)
+        [place] = group.committed([TopicPartition(topic, 0)], request_seconds())
         if place.error is not None:
             raise KafkaException(place.error)
         return place.metadata or ""

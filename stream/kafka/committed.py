@@ -5,10 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Mapping
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka import Message
 
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.ranges import RECORDS_AT_ONCE, PartitionReader
 
 
 class CommittedReader:
@@ -33,35 +34,23 @@ class CommittedReader:
         self._topics = tuple(topics)
         self._known = clients.BrokerMetadata(settings, dict.fromkeys(self._topics, "Read"))
         self._take = take
-        self._at: dict[clients.PartitionKey, int] = {}
-        self._next = {(topic, p): 0 for topic in self._topics for p in range(self._known.partitions(topic))}
         self._settings = settings
-        self._consumer = self._open()
+        self._reader = self._open({(t, p): 0 for t in self._topics for p in range(self._known.partitions(t))})
 
     def poll(self, seconds: float) -> None:
         """Wait up to ``seconds`` for records and pass a bounded number of them to ``take``."""
-        messages = clients.poll_available(self._consumer, seconds)
+        records = self._reader.poll(seconds, RECORDS_AT_ONCE)
         arrived = time.monotonic()
-        for message in messages:
-            error = message.error()
-            if error is None:
-                self._next[message.topic() or "", message.partition() or 0] = (message.offset() or 0) + 1
-                self._take(message, arrived)
-            elif error.code() == KafkaError._PARTITION_EOF:
-                # This offset is past the transaction markers, which are never delivered as records.
-                self._at[message.topic() or "", message.partition() or 0] = message.offset() or 0
-            elif error.fatal():  # the client recovers from other errors, and callers notice a dead broker themselves
-                raise KafkaException(error)
+        for record in records:
+            self._take(record, arrived)
 
     def reopen(self) -> None:
         """Continue with a new consumer. One that has lost its broker repeatedly can stall permanently."""
-        self._consumer.close()
-        self._consumer = self._open()
+        self._reader.close()
+        self._reader = self._open(self._reader.positions)
 
-    def _open(self) -> Consumer:
-        consumer = Consumer(clients.reader(self._settings, from_beginning=True))
-        consumer.assign([TopicPartition(*place, offset) for place, offset in self._next.items()])
-        return consumer
+    def _open(self, start: Mapping[clients.PartitionKey, int]) -> PartitionReader:
+        return PartitionReader(clients.reader(self._settings, from_beginning=True), start)
 
     def ends(self) -> dict[clients.PartitionKey, int]:
         """Return the high watermark of every partition.
@@ -74,8 +63,8 @@ class CommittedReader:
 
     def reached(self, goal: Mapping[clients.PartitionKey, int]) -> bool:
         """Return whether every record before the offsets in ``goal`` has been read."""
-        return all(self._at.get(place, 0) >= offset for place, offset in goal.items())
+        return not self._reader.behind(goal)
 
     def close(self) -> None:
         """Close the consumer."""
-        self._consumer.close()
+        self._reader.close()

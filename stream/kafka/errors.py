@@ -8,6 +8,7 @@ from typing import Final
 from confluent_kafka import KafkaError, KafkaException
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.common import deadline
 from tocsin.stream.config.secrets import redact
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka.java_oauth import uses_oidc
@@ -30,8 +31,14 @@ AUTHORIZATION_ERRORS: Final = {
     KafkaError.CLUSTER_AUTHORIZATION_FAILED: "cluster",
 }
 
+SIZE_REMEDY: Final = "set both the topic's max.message.bytes and message.max.bytes in kafka.client to a higher value"
+
 NO_KERBEROS: Final = "No provider for SASL mechanism GSSAPI"
 """Marks librdkafka's error for a build without Cyrus SASL."""
+
+
+class BrokersUnreachable(TocsinError):
+    """The brokers do not answer, as opposed to rejecting this client."""
 
 
 class ConnectionErrors:
@@ -96,11 +103,11 @@ def unreachable_error(settings: Settings, error: KafkaException) -> TocsinError:
     servers, detail = settings.kafka.bootstrap_servers, error.args[0].str()
     if _listens(servers):
         protocol = settings.kafka.client.get("security.protocol", "plaintext")
-        return TocsinError(
+        return BrokersUnreachable(
             f"Kafka does not answer at {servers} ({detail}), although the port accepts connections; check that it is a "
             f"healthy broker that uses {protocol}, or set security.protocol in kafka.client"
         )
-    return TocsinError(
+    return BrokersUnreachable(
         f"Kafka does not answer at {servers} ({detail}); start a broker (tocsin broker runs one), or set "
         f"kafka.bootstrap_servers"
     )
@@ -110,7 +117,7 @@ def _listens(servers: str) -> bool:
     """Return whether the first server in the list accepts TCP connections."""
     host, _, port = servers.partition(",")[0].strip().rpartition(":")
     try:
-        with socket.create_connection((host.strip("[]"), int(port)), timeout=1.0):
+        with socket.create_connection((host.strip("[]"), int(port)), timeout=max(0.1, deadline.left(1.0))):
             return True
     except (OSError, ValueError):
         return False

@@ -1,65 +1,158 @@
-"""Reads a fixed range of offsets of one partition."""
+"""Reads partitions from given offsets, without a consumer group. Every reader of records is built on this one."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from contextlib import closing, suppress
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.common import deadline
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.clients import PartitionKey
 
 RECORDS_AT_ONCE = 5_000
 
+POLL_SECONDS = 0.25
+
 TIMEOUT_SECONDS = 60.0
 """The read fails if no record arrives for this long."""
+
+RECOVERABLE_ERRORS = (
+    *clients.TRANSIENT_ERRORS,
+    KafkaError.UNKNOWN_TOPIC_ID,
+    KafkaError._UNKNOWN_TOPIC,
+    KafkaError._UNKNOWN_PARTITION,
+    KafkaError._RESOLVE,
+    KafkaError.GROUP_AUTHORIZATION_FAILED,  # the consumer looks for its group's coordinator, but does not need it
+)
+"""The errors after which a consumer continues at the same offset. After others it can skip records, or never resume."""
+
+Positions = Mapping[PartitionKey, int]
+"""An offset for each partition."""
+
+
+class PartitionReader:
+    """A consumer that knows how far it has read. Use it from one thread, and close it.
+
+    Only a position proves that an end was reached: silence does not, and neither does the end of a partition that lies
+    before the wanted offset. A read that cannot reach its end raises an error.
+
+    Parameters
+    ----------
+    configuration
+        From `clients.reader`. Its ``auto.offset.reset`` applies to an offset that is not in the partition.
+    start
+        The first offset of each partition, or ``OFFSET_BEGINNING``.
+
+    Attributes
+    ----------
+    positions
+        The next offset of each partition.
+    """
+
+    def __init__(self, configuration: clients.Configuration, start: Positions) -> None:
+        self.positions = dict(start)
+        self._last_error: KafkaError | None = None
+        self._consumer = Consumer(configuration)
+        self._consumer.assign([TopicPartition(*key, offset) for key, offset in start.items()])
+
+    def add(self, start: Positions) -> None:
+        """Also read these partitions. Those that the consumer cannot find yet are left out of `positions`."""
+        for topic in {topic for topic, _ in start}:
+            with suppress(KafkaException):  # without this request, it would learn of them only after minutes
+                known = self._consumer.list_topics(topic, clients.request_seconds()).topics[topic].partitions
+                found = {key: offset for key, offset in start.items() if key[0] == topic and key[1] in known}
+                self._consumer.incremental_assign([TopicPartition(*key, offset) for key, offset in found.items()])
+                self.positions |= found
+
+    def poll(self, seconds: float, most: int) -> list[Message]:
+        """Return about ``most`` records at most, as soon as any arrive. Wait no longer than ``seconds``.
+
+        Raises
+        ------
+        KafkaException
+            The error is not one of `RECOVERABLE_ERRORS`.
+        """
+        records = []
+        for message in clients.poll_available(self._consumer, seconds, most):
+            key, error = (message.topic() or "", message.partition() or 0), message.error()
+            if error is None:
+                records.append(message)
+                self.positions[key] = (message.offset() or 0) + 1
+            elif error.code() == KafkaError._PARTITION_EOF:
+                # This offset is past the transaction markers, which are never delivered.
+                self.positions[key] = message.offset() or 0
+            elif error.fatal() or error.code() not in RECOVERABLE_ERRORS:
+                raise KafkaException(error)
+            else:
+                self._last_error = error
+        return records
+
+    def behind(self, end: Positions) -> dict[PartitionKey, int]:
+        """Return the position of each partition that has not reached its offset in ``end``."""
+        return {key: at for key in end if (at := max(0, self.positions.get(key, 0))) < end[key]}
+
+    def read_to(self, end: Positions, seconds: float, most: int) -> Iterator[list[Message]]:
+        """Yield batches of records until every partition has reached ``end``. Some later records can be included.
+
+        Raises
+        ------
+        TocsinError
+            There was no progress for ``seconds``, or the caller's deadline has passed.
+        KafkaException
+            As for `poll`.
+        """
+        advanced_at = time.monotonic()
+        while behind := self.behind(end):
+            if deadline.has_passed():
+                raise self._timeout("", behind, end)
+            if records := self.poll(deadline.left(POLL_SECONDS), most):
+                yield records
+            if self.behind(end) != behind:
+                advanced_at = time.monotonic()
+            elif time.monotonic() > advanced_at + seconds:
+                raise self._timeout(f" after {seconds:g} s", behind, end)
+
+    def close(self) -> None:
+        """Close the consumer."""
+        self._consumer.close()
+
+    def _timeout(self, when: str, behind: Positions, end: Positions) -> TocsinError:
+        (topic, partition), at = min(behind.items())
+        detail = "" if self._last_error is None else f" ({self._last_error.str()})"
+        return TocsinError(
+            f"timed out{when} reading offsets {at:,} to {end[topic, partition] - 1:,} of partition {partition} of "
+            f"{topic}; a transaction may be open there, or the brokers are slow or down{detail}; try again later"
+        )
+
+
+def read_ranges(
+    configuration: clients.Configuration, ranges: Mapping[PartitionKey, range], seconds: float
+) -> Iterator[list[Message]]:
+    """Yield all committed records in the ranges, or raise like `PartitionReader.read_to`."""
+    ranges = {key: offsets for key, offsets in ranges.items() if offsets}
+    if not ranges:
+        return
+    with closing(PartitionReader(configuration, {key: offsets.start for key, offsets in ranges.items()})) as reader:
+        for batch in reader.read_to({key: offsets.stop for key, offsets in ranges.items()}, seconds, RECORDS_AT_ONCE):
+            if records := [r for r in batch if (r.offset() or 0) in ranges[r.topic() or "", r.partition() or 0]]:
+                yield records
 
 
 def read_range(
     configuration: clients.Configuration, topic: str, partition: int, begin: int, end: int
 ) -> Iterator[list[Message]]:
-    """Yield the committed records at offsets ``begin <= offset < end``. Compaction and transactions can leave gaps.
+    """Yield all committed records at offsets ``begin <= offset < end``. Compaction and transactions can leave gaps.
 
     Raises
     ------
     TocsinError
         No record arrived for `TIMEOUT_SECONDS`.
     KafkaException
-        The range is no longer in the partition.
+        The range is no longer in the partition, or cannot be read.
     """
-    if begin >= end:
-        return
-    consumer = Consumer(configuration | {"auto.offset.reset": "error"})
-    consumer.assign([TopicPartition(topic, partition, begin)])
-    try:
-        at, deadline = begin, time.monotonic() + TIMEOUT_SECONDS
-        while at < end:
-            before, records = at, []
-            for message in clients.poll_available(consumer, 1.0, RECORDS_AT_ONCE):
-                at = _next_offset(message, at)
-                if message.error() is None and at <= end:
-                    records.append(message)
-            if records:
-                yield records
-            if at > before:
-                deadline = time.monotonic() + TIMEOUT_SECONDS
-            elif time.monotonic() > deadline:
-                raise TocsinError(
-                    f"timed out after {TIMEOUT_SECONDS:g} s reading offsets {at:,} to {end - 1:,} of partition "
-                    f"{partition} of {topic}; check the brokers, and restart the job"
-                )
-    finally:
-        consumer.close()
-
-
-def _next_offset(message: Message, at: int) -> int:
-    """Return the consumer's position after a message, which can be a record, a partition EOF or an error."""
-    error = message.error()
-    if error is None:
-        return (message.offset() or 0) + 1
-    if error.code() == KafkaError._PARTITION_EOF:
-        return message.offset() or 0
-    if error.code() == KafkaError._AUTO_OFFSET_RESET or error.fatal():
-        raise KafkaException(error)
-    return at  # the client recovers from other errors
+    strict = configuration | {"auto.offset.reset": "error"}
+    yield from read_ranges(strict, {(topic, partition): range(begin, end)}, TIMEOUT_SECONDS)

@@ -80,8 +80,8 @@ def refresh_identity(ends: clients.BrokerMetadata, before: TopicIdentity) -> Top
 
 
 def _describe(admin: AdminClient, topic: str) -> TopicIdentity:
-    cluster = admin.list_topics(topic, clients.REQUEST_SECONDS).cluster_id
-    request = admin.describe_topics(TopicCollection([topic]), request_timeout=clients.REQUEST_SECONDS)
+    cluster = admin.list_topics(topic, clients.request_seconds()).cluster_id
+    request = admin.describe_topics(TopicCollection([topic]), request_timeout=clients.request_seconds())
     described = request[topic].result()
     return TopicIdentity(str(cluster), topic, _text(described.topic_id), len(described.partitions))
 

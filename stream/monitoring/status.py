@@ -16,15 +16,21 @@ from confluent_kafka import Consumer
 from tocsin.index.indexing.merge_policy import LEVEL_ZERO
 from tocsin.index.segments.manifest import Manifest, latest
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.common import deadline
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.common.lock import JOB, LockHolder, read_holder
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.errors import BrokersUnreachable
 from tocsin.stream.monitoring.endpoint import Health
 
 ANSWER_SECONDS: Final = 3.0
+CONNECT_SECONDS: Final = 5.0
+KAFKA_SECONDS: Final = 8.0
+"""The time for all requests to the brokers, including the first connection."""
+
 BETWEEN_SECONDS: Final = 1.0
 """Interval between the two scrapes from which rates are computed."""
 
@@ -77,7 +83,10 @@ class Rates(msgspec.Struct):
 
 
 class Status(msgspec.Struct):
-    """A job's status. Unavailable parts are None; ``kafka`` and ``index_error`` then hold the error messages."""
+    """A job's status. Unavailable parts are None; ``kafka`` and ``index_error`` then hold the error messages.
+
+    While the brokers do not answer, the job is neither ``alive`` nor ``ready``, whatever it reports itself.
+    """
 
     job: str
     alive: bool
@@ -120,9 +129,12 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
     elif found is not None:
         status.state = f"not running; {found} holds the index"
     try:
-        status.groups = _groups(settings)
+        with deadline.within(KAFKA_SECONDS):
+            status.groups = _groups(settings)
     except TocsinError as error:
         status.kafka = str(error)
+        if status.alive and isinstance(error, BrokersUnreachable):
+            status.alive, status.ready, status.state = False, False, "running, but Kafka does not answer"
     try:
         status.index = _index(place.address)
     except TocsinError as error:
@@ -223,7 +235,7 @@ def quantile(buckets: Iterable[tuple[float, float]], share: float) -> float | No
 
 
 def _groups(settings: Settings) -> list[GroupStatus]:
-    clients.connect(settings)
+    clients.connect(settings, CONNECT_SECONDS)
     topics = settings.topics
     groups = [(group_of(settings, EVENTS), topic) for topic in topics.event_topics]
     groups.append((group_of(settings, SUBSCRIPTIONS), topics.subscriptions))
@@ -240,7 +252,8 @@ def _committed(settings: Settings, ends: clients.BrokerMetadata, group: str, top
     partitions = range(ends.partitions(topic))
     if not partitions:
         return {}
-    consumer = Consumer(clients.group_reader(settings, group))
+    # Otherwise the open transaction of a killed job would hold the answer back, as if the brokers were down.
+    consumer = Consumer(clients.group_reader(settings, group) | {"isolation.level": "read_uncommitted"})
     try:
         return clients.request_or_raise(
             settings, lambda: clients.committed_offsets(consumer, topic, partitions), "Describe", group

@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
-from confluent_kafka import Consumer, KafkaError, Message, TopicPartition
+from confluent_kafka import Message
 
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Event
-from tocsin.stream.client.reader import headers_of
+from tocsin.stream.client.reader import explained_errors, headers_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
+from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.startup.config_checks import event_decoding
 from tocsin.stream.workers.decoding import event_decoder
 from tocsin.stream.workers.record_headers import is_opaque_cloud_event, with_metadata
 
 POLL_TIMEOUT_SECONDS = 15.0
-"""Seconds to wait for the next record before giving up on the rest."""
+"""Seconds to wait for the next record before the read fails."""
 
 Ranges = dict[PartitionKey, range]
 """A range of offsets for each partition."""
@@ -72,24 +73,9 @@ def _retained(settings: Settings) -> Ranges:
 
 def _read(settings: Settings, ranges: Ranges) -> Iterator[Message]:
     """Yield the committed records in the ranges. Transactions, compaction and retention can leave gaps."""
-    behind = {key: offsets for key, offsets in ranges.items() if offsets}
-    consumer = Consumer(clients.reader(settings, from_beginning=True))
-    try:
-        consumer.assign([TopicPartition(*key, offsets.start) for key, offsets in behind.items()])
-        while behind and (record := consumer.poll(POLL_TIMEOUT_SECONDS)) is not None:
-            key = cast("PartitionKey", (record.topic(), record.partition()))
-            error, offset = record.error(), record.offset() or 0
-            if error is not None and error.code() != KafkaError._PARTITION_EOF:
-                if error.fatal() or not error.retriable():
-                    raise TocsinError(f"cannot read {record.topic() or settings.topics.events}: {error.str()}")
-            elif key in behind:
-                if error is None and offset in behind[key]:
-                    yield record
-                if error is not None or offset + 1 >= behind[key].stop:
-                    del behind[key]
-                    consumer.pause([TopicPartition(*key)])
-    finally:
-        consumer.close()
+    with explained_errors(settings, settings.topics.event_topics):
+        for records in read_ranges(clients.reader(settings, from_beginning=True), ranges, POLL_TIMEOUT_SECONDS):
+            yield from records
 
 
 def _decode(settings: Settings, records: list[Message]) -> Sample:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
+from contextlib import AbstractContextManager
+from contextvars import Context
 from functools import partial
 from typing import Annotated, Generic, TypeVar
 
@@ -13,15 +15,24 @@ from fastapi import Depends, Request
 from tocsin.index.api.matcher import Matcher
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.client import Client
-from tocsin.stream.client.connection import Lazy
+from tocsin.stream.client.sharing import Lazy
+from tocsin.stream.common import deadline
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.monitoring.status import status_of
-from tocsin.stream.sampling.recent_events import sample_of_topic
+from tocsin.stream.sampling.recent_events import Sample, sample_of_topic
 from tocsin.stream.server.notification_stream import Feed
 
 SAMPLE_SIZE = 1000
 SAMPLE_SECONDS = 10.0
 """How long previews reuse a sample, so that typing a filter does not read the topic for each key."""
+
+SAMPLING_SECONDS = 20.0
+
+MAX_READS = 8
+"""How many requests may have a consumer of their own. Each takes about ten file descriptors."""
+
+MAX_PREVIEWS = 2
+"""How many previews are evaluated at once. More would only take the interpreter from the other requests."""
 
 STATUS_SECONDS = 0.5
 ERROR_SECONDS = 0.5
@@ -30,7 +41,10 @@ Result = TypeVar("Result")
 
 
 class Cached(Generic[Result]):
-    """Reuses a function's result for ``seconds``. Concurrent callers share one call, even one that fails."""
+    """Reuses a function's result for ``seconds``. Concurrent callers share one call, even one that fails.
+
+    The call is free of its caller's deadline, so that an impatient caller cannot spoil the result for the others.
+    """
 
     def __init__(self, compute: Callable[[], Result], seconds: float) -> None:
         self._compute = compute
@@ -41,10 +55,10 @@ class Cached(Generic[Result]):
 
     def __call__(self) -> Result:
         """Return the result."""
-        with self._lock:
+        with deadline.holding(self._lock, "the brokers or the job"):
             if time.monotonic() >= self._expiry:
                 try:
-                    self._outcome, seconds = self._compute(), self._seconds
+                    self._outcome, seconds = Context().run(self._compute), self._seconds
                 except TocsinError as error:
                     self._outcome, seconds = error, ERROR_SECONDS
                 self._expiry = time.monotonic() + seconds
@@ -61,8 +75,22 @@ class Backend:
         self.client = Client(settings=settings)
         self.feed = Feed(self.client)
         self.status = Cached(partial(status_of, settings), STATUS_SECONDS)
-        self.sample = Cached(partial(sample_of_topic, settings, SAMPLE_SIZE), SAMPLE_SECONDS)
-        self._matcher = Lazy(partial(Matcher.open, settings.job.index_dir, limits=settings.limits))
+        self.sample = Cached(self._take_sample, SAMPLE_SECONDS)
+        self._matcher = Lazy(partial(Matcher.open, settings.job.index_dir, limits=settings.limits), "the index")
+        self._reads = threading.Semaphore(MAX_READS)
+        self._previews = threading.Semaphore(MAX_PREVIEWS)
+
+    def reading(self) -> AbstractContextManager[None]:
+        """Wait for the turn to open a consumer. Hold it only for reads that wait for nothing but the brokers."""
+        return deadline.holding(self._reads, "the brokers")
+
+    def previewing(self) -> AbstractContextManager[None]:
+        """Wait for the turn to evaluate a preview."""
+        return deadline.holding(self._previews, "other previews")
+
+    def _take_sample(self) -> Sample:
+        with deadline.within(SAMPLING_SECONDS):
+            return sample_of_topic(self.settings, SAMPLE_SIZE)
 
     def matcher(self) -> Matcher:
         """Return a matcher for the latest version of the index."""

@@ -9,11 +9,12 @@ from tocsin.schemas.codecs.notification_codec import format_timestamp
 from tocsin.stream.client.dead_letters import Selection
 from tocsin.stream.client.reader import read_topic
 from tocsin.stream.client.results import DeadLetter
+from tocsin.stream.common import deadline
 from tocsin.stream.config.secrets import redact
 from tocsin.stream.monitoring.status import Status
 from tocsin.stream.server.backend import BackendParameter
 from tocsin.stream.server.notification_stream import EVENT_STREAM, EventStream, Listener
-from tocsin.stream.server.wire import SCHEMAS, json_response
+from tocsin.stream.server.wire import SCHEMAS, Error, json_response
 
 SHOWN_BYTES = 2000
 OFFSETS_PER_LETTER = 4
@@ -58,12 +59,14 @@ def get_status(backend: BackendParameter) -> Response:
 @router.get("/notifications", **SCHEMAS.route(str, media_type=EVENT_STREAM))
 def stream_notifications(
     backend: BackendParameter,
-    subscription: Annotated[str | None, Query(description="Send only the matches of this id.")] = None,
+    subscription: Annotated[str | None, Query(description="Send only the matches of this id, from any topic.")] = None,
     rate: Annotated[float | None, Query(gt=0, le=100, description="Skip all but this many per second.")] = None,
 ) -> Response:
     """Stream new notifications as server-sent events: ``ready`` once, a ``notification`` per match, or an ``error``."""
     listener = Listener(subscription, rate)
     backend.feed.add(listener)
+    if deadline.has_passed():  # the request may have been abandoned, and then nothing would end the listener
+        listener.end(Error("unavailable", "the brokers did not answer in time; connect again"))
     return EventStream(listener)
 
 
@@ -74,7 +77,8 @@ def list_dead_letters(backend: BackendParameter, limit: Annotated[int, Query(ge=
     connection.ensure_topic(topic)
     end = connection.stable_end(topic)
     start = {partition: max(0, offset - limit * OFFSETS_PER_LETTER) for partition, offset in end.items()}
-    letters = Selection().latest(read_topic(connection, topic, end, start), limit)
+    with backend.reading():
+        letters = Selection().latest(read_topic(connection, topic, end, start), limit)
     return json_response(RejectedRecords([_for_display(letter) for letter in reversed(letters)]))
 
 

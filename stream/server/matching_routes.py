@@ -15,6 +15,7 @@ from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Event
+from tocsin.stream.common import deadline
 from tocsin.stream.sampling.preview_report import PreviewReport, flat_attributes, report_preview
 from tocsin.stream.sampling.recent_events import read_event_at
 from tocsin.stream.server.backend import Backend, BackendParameter
@@ -91,7 +92,9 @@ def preview(
 ) -> Response:
     """Validate the subscription in the body and run it over the latest events, without subscribing."""
     subscription = decode_subscription("preview", body, backend.settings.limits)
-    return json_response(report_preview(subscription, backend.sample(), show, PREVIEW_SECONDS))
+    sample = backend.sample()
+    with backend.previewing():
+        return json_response(report_preview(subscription, sample, show, deadline.left(PREVIEW_SECONDS)))
 
 
 def _event_of(backend: Backend, request: ExplainRequest, time: datetime | None) -> Event:
@@ -101,7 +104,8 @@ def _event_of(backend: Backend, request: ExplainRequest, time: datetime | None) 
     if at is None:
         microseconds = conversion.to_microseconds(time)
         return conversion.to_event_record(bytes(request.event), microseconds, backend.settings.limits)
-    event = read_event_at(backend.settings, at.topic, at.partition, at.offset)
+    with backend.reading():
+        event = read_event_at(backend.settings, at.topic, at.partition, at.offset)
     if event is None:
         message = f"there is no event at offset {at.offset} of {at.topic!r:.80}, partition {at.partition}"
         raise RequestError(HTTPStatus.NOT_FOUND, "not_found", f"{message}; retention may have removed it")

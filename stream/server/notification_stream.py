@@ -6,7 +6,7 @@ import asyncio
 import math
 import threading
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from http import HTTPStatus
 
 import msgspec
@@ -16,7 +16,9 @@ from starlette.types import Receive, Scope, Send
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Notification
 from tocsin.stream.client.client import Client
-from tocsin.stream.client.streams import Stream
+from tocsin.stream.client.reader import TopicReader
+from tocsin.stream.client.streams import decode_matches
+from tocsin.stream.common import deadline
 from tocsin.stream.config.secrets import redact
 from tocsin.stream.server.wire import Error, RequestError
 
@@ -56,9 +58,13 @@ class Listener:
         self._pending = bytearray(server_event("ready", {}))
         self.has_ended = False
 
-    def offer(self, notifications: list[Notification]) -> None:
-        """Queue those notifications that the reader wants, or drop the reader if it is too far behind."""
+    def offer(self, notifications: list[Notification], routed: Sequence[Notification] = ()) -> None:
+        """Queue those notifications that the reader wants, or drop the reader if it is too far behind.
+
+        ``routed`` has those of ``topics.outputs``, which only the reader of their subscription gets.
+        """
         wanted = [one for one in notifications if self._subscription in (None, one.subscription)]
+        wanted += [one for one in routed if self._subscription == one.subscription]
         if self._rate is not None:
             wanted = self._thin_out(wanted, self._rate)
         messages = b"".join(server_event("notification", one) for one in wanted)
@@ -115,7 +121,7 @@ class EventStream(StreamingResponse):
 
 
 class Feed:
-    """Reads the notifications topic on a thread for as long as there are listeners. Thread-safe."""
+    """Reads the output topics on a thread for as long as there are listeners. Thread-safe."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -125,13 +131,13 @@ class Feed:
 
     def add(self, listener: Listener) -> None:
         """Give a listener every notification that is committed from now on."""
-        with self._lock:
+        with deadline.holding(self._lock, "the brokers"):
             if sum(not other.has_ended for other in self._listeners) >= MAX_LISTENERS:
                 message = f"{MAX_LISTENERS} event streams are open; close one, or read the notifications topic"
                 raise RequestError(HTTPStatus.TOO_MANY_REQUESTS, "stream.limit", message)
             if not self._listeners:
-                stream = self._client.notifications()
-                self._thread = threading.Thread(target=self._run, args=(stream,), name="feed", daemon=True)
+                reader = self._client.notification_reader(None, from_beginning=False, all_outputs=True)
+                self._thread = threading.Thread(target=self._run, args=(reader,), name="feed", daemon=True)
                 self._thread.start()
             self._listeners = [*self._listeners, listener]
 
@@ -142,13 +148,11 @@ class Feed:
         if self._thread is not None:
             self._thread.join(2)
 
-    def _run(self, stream: Stream[Notification]) -> None:
-        with stream:
+    def _run(self, reader: TopicReader) -> None:
+        with reader:
             try:
                 while self._has_listeners():
-                    notifications = stream.poll(POLL_SECONDS)
-                    for listener in self._listeners:
-                        listener.offer(notifications)
+                    self._forward(reader)
             except Exception as error:
                 with self._lock:
                     listeners, self._listeners = self._listeners, []
@@ -156,6 +160,17 @@ class Feed:
                     listener.end(Error("unavailable", redact(str(error))))
                 if not isinstance(error, TocsinError):
                     raise
+
+    def _forward(self, reader: TopicReader) -> None:
+        default: list[Notification] = []
+        routed: list[Notification] = []
+        for record in reader.read(POLL_SECONDS):
+            is_default = record.topic() == self._client.settings.topics.notifications
+            (default if is_default else routed).extend(decode_matches(record.value()) or ())
+        for listener in self._listeners:
+            listener.offer(default, routed)
+        if reader.outage is not None:  # silence would look like an absence of matches
+            raise reader.outage
 
     def _has_listeners(self) -> bool:
         with self._lock:

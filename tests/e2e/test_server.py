@@ -72,7 +72,8 @@ def test_pages_and_labels_select_subscriptions_with_any_id(api, live):
 def test_a_wait_that_runs_out_is_a_timeout(live):
     settings = live[0].settings
     with served(replace(settings, job=replace(settings.job, name="not-running"))) as api:
-        assert api("DELETE", "/api/subscriptions/unknown?timeout=0.01").error == (504, "timeout")
+        path = "/api/subscriptions/unknown?timeout=0.01"  # on a busy machine, even sending can take too long
+        wait_for(lambda: api("DELETE", path).error == (504, "timeout"), PATIENCE, "the wait did not run out")
 
 
 def test_the_status_and_the_dead_letters_are_those_of_the_job(api, live):

@@ -36,13 +36,13 @@ def listen(
     context: typer.Context,
     from_beginning: Annotated[bool, typer.Option("--from-beginning", help="Start at the oldest notification.")] = False,
     subscription: Annotated[
-        str | None, typer.Option(metavar="ID", help="Show only this subscription's notifications.")
+        str | None, typer.Option(metavar="ID", help="Show only this subscription's notifications, from any topic.")
     ] = None,
     count: Annotated[int | None, typer.Option(min=1, metavar="N", help="Stop after N notifications.")] = None,
     json: JsonLinesOption = False,
     config: ConfigOption = None,
     overrides: SetOption = None,
-    topic: Annotated[str | None, typer.Option(metavar="NAME", help="Read this topic of topics.outputs.")] = None,
+    topic: Annotated[str | None, typer.Option(metavar="NAME", help="Read only this topic of topics.outputs.")] = None,
 ) -> None:
     """Print notifications as they arrive, until Ctrl-C.
 
@@ -52,9 +52,10 @@ def listen(
     settings = load(context, config, overrides)
     from tocsin.stream.commands.support.kafka import open_client
 
-    topic = topic or settings.topics.notifications
-    with open_client(settings) as client, client.notification_reader(topic, from_beginning) as reader:
-        print_message(f"listening to {topic} at {settings.kafka.bootstrap_servers}; press Ctrl-C to stop")
+    is_routed = subscription is not None and not topic
+    names = ", ".join(settings.topics.notification_topics) if is_routed else topic or settings.topics.notifications
+    with open_client(settings) as client, client.notification_reader(topic, from_beginning, is_routed) as reader:
+        print_message(f"listening to {names} at {settings.kafka.bootstrap_servers}; press Ctrl-C to stop")
         notifications = _poll(reader, subscription, count)
         if json or not sys.stdout.isatty():
             _print_lines(notifications)
@@ -66,9 +67,12 @@ def _poll(reader: TopicReader, subscription: str | None, count: int | None) -> I
     """Yield batches of the selected notifications. A poll that times out yields an empty list."""
     from tocsin.schemas.codecs.avro_notification import notification_as_json
 
-    seen = 0
+    seen, outage = 0, None
     while count is None or seen < count:
         values = [value for record in reader.read(WAIT_SECONDS) if (value := record.value()) is not None]
+        if reader.outage is not outage:
+            outage = reader.outage
+            print_message("Kafka answers again" if outage is None else f"still listening, but {outage}")
         values = [notification_as_json(value) for value in values]
         if subscription is not None:
             values = [v for v in values if any(m.subscription == subscription for m in _matches(v) or ())]

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.commands.support.json_lines import Progress, open_lines, reading_progress
 from tocsin.stream.commands.support.options import ConfigOption, SetOption, load, print_message
 from tocsin.stream.common.wording import format_count
@@ -96,12 +96,14 @@ class _Publisher:
         for record in reader:
             try:
                 event = decode_record(record, lambda value: decode_event(value, None, self._limits))
-            except BadRecord as error:
+                key = self._key(event)
+                self._wait_until(self._due)
+                self._sender.send(key, single_line(record.value))
+            except (BadRecord, ValidationError) as error:  # the sender rejects what is too large for Kafka
                 self.unit = reader.unit
                 self._reject(record.place, error)
                 continue
-            self._wait_until(self._due)
-            self._sender.send(self._key(event), single_line(record.value))
+            self.keyless += key is None and self._key_field is not None
             self._due = max(self._due, time.monotonic() - CATCH_UP) + self._interval
             self.sent += 1
             progress(reader.position, self.sent)
@@ -122,7 +124,6 @@ class _Publisher:
             return None
         values = event.attributes.get(self._key_field, ())
         if not values:
-            self.keyless += 1
             return None
         first = values[0]
         return (str(first).lower() if isinstance(first, bool) else str(first)).encode()

@@ -1,14 +1,20 @@
 """`tocsin.Client`: writing, waiting for the job, and looking up what it accepted."""
 
+import base64
 import json
+import random
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
 import numpy as np
 import pytest
+from confluent_kafka.admin import AdminClient, NewPartitions
 
 import tocsin
+from tests.support.stream.console import in_process
+from tests.support.waiting import wait_for
+from tocsin.stream.client import topic_watch
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_topics
 
@@ -141,6 +147,65 @@ def test_events_are_published_up_to_the_first_invalid_one(job, client):
         client.publish_many([{"n": 3}, "nonsense", {"n": 4}])
     values = [json.loads(record.value())["n"] for p in (0, 1) for record in job.records(receipt.topic, p)]
     assert sorted(values) == [0, 1, 2, 3]
+
+
+def test_many_events_can_have_keys(job, client):
+    assert client.publish_many(({"n": n} for n in range(3)), keys=iter(["a", None, b"c"])) == 3
+    records = [record for partition in (0, 1) for record in job.records(job.topics.events, partition)]
+    assert {json.loads(record.value())["n"]: record.key() for record in records} == {0: b"a", 1: None, 2: b"c"}
+    with pytest.raises(ValueError, match="shorter"):
+        client.publish_many([{"n": 0}], keys=[])
+
+
+@pytest.mark.parametrize("size", [2**20, 2**20 - 30], ids=["for the producer", "for the broker"])
+def test_an_event_that_is_too_large_for_kafka_is_a_bad_record(job, client, size):
+    text = base64.b64encode(random.Random(0).randbytes(size)).decode()  # compression cannot shorten it
+    large = f'{{"a":"{text[: size - 8]}"}}'
+    with pytest.raises(tocsin.ValidationError, match=r"event 1: .*message\.max\.bytes in kafka\.client") as caught:
+        client.publish_many(['{"n":0}', large])
+    assert caught.value.code == "event.record_too_large"
+
+    options = [f"--set=kafka.bootstrap_servers={job.bootstrap}", f"--set=topics.events={job.topics.events}"]
+    lines = f'{{"n":1}}\n{large}\n{{"n":2}}\n'
+    stopped = in_process("publish", "-", *options, stdin=lines)
+    assert (stopped.exit_code, "line 2 " in stopped.stderr, "message.max.bytes" in stopped.stderr) == (1, True, True)
+    skipped = in_process("publish", "-", "--skip-bad", *options, stdin=lines)
+    assert (skipped.exit_code, "line 2 skipped" in skipped.stderr) == (0, True)
+    values = [json.loads(record.value())["n"] for p in (0, 1) for record in job.records(job.topics.events, p)]
+    assert sorted(values) == [0, 1, 1, 2]
+
+
+def test_notifications_of_an_id_follow_new_partitions_and_its_own_topic(job, monkeypatch):
+    def notify(topic, partition, id_="s"):
+        event = {"topic": topic, "partition": partition, "offset": 0, "key": None, "time": None}
+        value = {"subscription": id_, "score": 1.0, "rank": 1, "event": event, "labels": {}}
+        wait_for(lambda: partition in job.producer.list_topics(topic, 30).topics[topic].partitions, 30)
+        job.producer.produce(topic, json.dumps(value), partition=partition)
+        assert job.producer.flush(30) == 0
+        return topic, partition
+
+    def receive(stream):
+        event = next(stream).event
+        return event.topic, event.partition
+
+    monkeypatch.setattr(topic_watch, "INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr(topic_watch, "OUTAGE_SECONDS", 1)
+    default, own, later = job.topics.notifications, f"{job.source}.own", f"{job.source}.later"
+    job.configure(**{"topics.outputs": own})
+    ensure_topics(job.settings)
+    notify(own, 0)
+    job.configure(**{"topics.outputs": f"{own},{later}"})
+    with tocsin.Client(settings=job.settings) as client, client.notifications("s", timeout=60) as stream:
+        notify(own, 1, "other")
+        assert notify(own, 1) == receive(stream)
+        admin = AdminClient({"bootstrap.servers": job.bootstrap})
+        admin.create_partitions([NewPartitions(default, 3)])[default].result(30)
+        assert notify(default, 2) == receive(stream)
+        ensure_topics(job.settings)
+        assert notify(later, 0) == receive(stream)
+        job.delete_topic(default)
+        with pytest.raises(tocsin.TocsinError, match="the topic was deleted"):
+            next(stream)
 
 
 def test_notifications_are_single_matches_from_the_time_of_the_call(job, client):

@@ -35,7 +35,7 @@ def test_only_the_difference_is_written_and_nothing_else_survives(job, client, w
     job.write("reverted", "a = 2")
 
     new = {"same": "a=1", "reverted": "a = 1", "changed": "a = 2", "future0": "a = 2", "added": "a = 2"}
-    assert while_indexing(client.replace, new, wait=True) == tocsin.Replacement(1, 3, 6, 1)
+    assert while_indexing(client.replace, new, wait=True) == tocsin.Replacement(1, 3, 5, 1)
     assert job.filters() == new | {"same": "a = 1"}
     job.rebuild()  # with the default limit, which would accept the rejected record
     assert job.filters() == new | {"same": "a = 1"}
@@ -43,6 +43,15 @@ def test_only_the_difference_is_written_and_nothing_else_survives(job, client, w
     end = job.ends.of_all_records(job.source)
     assert client.replace(client.subscriptions(), wait=True, timeout=10) == tocsin.Replacement(0, 0, 0, 5)
     assert job.ends.of_all_records(job.source) == end
+
+
+def test_an_id_that_was_only_rejected_counts_as_absent(job, client):
+    for id_ in ("dropped", "corrected", "resent"):
+        job.write(id_, "a =")
+    job.start()
+    job.catch_up()
+    job.write("resent", "a = 1")
+    assert client.replace({"corrected": "a = 1"}) == tocsin.Replacement(added=1, changed=0, removed=1, unchanged=0)
 
 
 def test_records_without_effect_or_with_a_later_clock_do_not_mislead_it(job, client, while_indexing):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import socket
 import threading
+import uuid
 from contextlib import closing
 from http.client import IncompleteRead
 from itertools import islice
@@ -17,12 +18,13 @@ from tests.support.stream.served import PATIENCE, read_events, served
 from tests.support.waiting import wait_for
 from tocsin.stream.server import notification_stream, server
 
+OUTPUT = f"output-{uuid.uuid4().hex[:8]}"
 EVENT = {"topic": "events", "partition": 0, "offset": 0, "key": None, "time": None}
 
 
 @pytest.fixture(scope="module")
 def settings(broker):
-    return settings_of_its_own(broker, "topics.partitions=1")
+    return settings_of_its_own(broker, "topics.partitions=1", f"topics.outputs={OUTPUT}")
 
 
 @pytest.fixture
@@ -33,10 +35,10 @@ def api(settings):
 
 @pytest.fixture
 def notify(settings):
-    def produce(*ids, **fields):
+    def produce(*ids, topic=settings.topics.notifications, **fields):
         values = [{"subscription": id_, "score": 1, "rank": 1, "event": EVENT, "labels": {}} | fields for id_ in ids]
         records = [{"value": json.dumps(value, indent=1)} for value in values]
-        CommandLine(settings.kafka.bootstrap_servers).produce(settings.topics.notifications, records)
+        CommandLine(settings.kafka.bootstrap_servers).produce(topic, records)
 
     return produce
 
@@ -74,6 +76,14 @@ def test_readers_get_their_notifications_and_the_consumer_stops_after_the_last(a
     with api.events() as later:
         notify("c")
         assert ids(later, 1) == ["c"]
+
+
+def test_only_the_reader_of_a_subscription_gets_those_of_its_own_topic(api, notify):
+    with api.events() as everything, api.events("subscription=routed") as one:
+        notify("routed", topic=OUTPUT)
+        assert ids(one, 1) == ["routed"]
+        notify("a")
+        assert ids(everything, 1) == ["a"]
 
 
 def test_the_rate_skips_notifications_and_stopping_ends_the_streams(settings, notify):

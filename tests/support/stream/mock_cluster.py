@@ -22,6 +22,7 @@ class Request(IntEnum):
     """API keys of the Kafka protocol."""
 
     PRODUCE = 0
+    FETCH = 1
     LIST_OFFSETS = 2
     OFFSET_FETCH = 9
 
