@@ -29,8 +29,8 @@ export PYTHON
 # The tests start hundreds of interpreters, and without cached bytecode each would compile the sources again.
 unexport PYTHONDONTWRITEBYTECODE
 
-# A job compiles missing kernels itself, but compiling them here shows the user the reason for the wait.
-COMPILE = echo "tocsin: compiling the matching kernels (first run only)" >&2 && $(BIN)/python -m tocsin.stream.warm_up
+# After an edit, a job would compile the kernels itself and use up the time that a test gives it to start.
+COMPILE = $(BIN)/tocsin compile
 
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
@@ -48,6 +48,7 @@ console: java $(VENV)/.has-demo
 
 # Everything that the targets which start Spark need.
 setup: java $(VENV)/.has-archive
+	@$(COMPILE)
 
 test: setup
 	$(PYTEST) -m "not exhaustive" --examples 20 $(ARGS)
@@ -58,9 +59,7 @@ test-all: setup
 test-fast: $(VENV)/.has-kernels
 	$(PYTEST) --fast $(ARGS)
 
-# After an edit, compiling the kernels again would use up the time that the first job has to start.
 upgrade-test: setup
-	@$(COMPILE)
 	$(BIN)/pytest tests/upgrade/release_upgrade.py $(ARGS)
 
 check: $(VENV)/.has-dev
@@ -104,7 +103,6 @@ java:
 
 $(VENV)/.has-demo: pyproject.toml requirements.lock
 	@sh deploy/environment.sh $(VENV) demo
-	@$(COMPILE)
 	@touch $@
 
 $(VENV)/.has-dev: pyproject.toml requirements.lock

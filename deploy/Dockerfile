@@ -11,7 +11,7 @@ COPY src src
 COPY schemas schemas
 COPY index index
 COPY stream stream
-RUN pip install --no-cache-dir -c requirements.lock ".[serve]"
+RUN pip install --no-cache-dir -c requirements.lock ".[serve,protobuf]"
 
 # Download Spark's Kafka connector now, so that the job starts without internet access.
 ENV TOCSIN_CACHE_DIR=/opt/tocsin/cache
@@ -22,11 +22,12 @@ RUN useradd --uid 1000 --create-home tocsin && mkdir /data && chown -R tocsin /d
 USER tocsin
 WORKDIR /data
 
-# Compile the kernels from /data so that the installed package is imported, not the copy in /opt/tocsin: Numba keys its
-# cache by file path. A new volume starts with this cache. On a different CPU or an older volume, the job recompiles
-# the kernels at its first start.
+# Compile the kernels from /data so that the installed package is imported, not the copy in /opt/tocsin: each
+# installation has its own cache. A new volume starts with this cache. Portable kernels run on every x86-64 processor
+# with AVX2; with TOCSIN_PORTABLE=0 the job compiles for its own processor at its first start.
 ENV NUMBA_CACHE_DIR=/data/numba
-RUN python -m tocsin.stream.warm_up
+ENV TOCSIN_PORTABLE=1
+RUN tocsin compile
 
 VOLUME /data
 ENTRYPOINT ["tocsin"]

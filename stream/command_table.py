@@ -27,6 +27,7 @@ from tocsin.stream.commands.client.publish import publish
 from tocsin.stream.commands.client.subscribe import subscribe, unsubscribe
 from tocsin.stream.commands.client.subscriptions import subscriptions_get, subscriptions_list, subscriptions_top
 from tocsin.stream.commands.client.terms import terms_learn
+from tocsin.stream.commands.compile import compile_kernels
 from tocsin.stream.commands.demo import demo
 from tocsin.stream.commands.run import run
 from tocsin.stream.commands.serve import serve
@@ -99,6 +100,7 @@ _add(
     "tocsin run --config tocsin.toml --master spark://host:7077 --index /shared/index --set job.top=5",
 )
 _add(serve, RUN_PANEL, "tocsin serve", "tocsin serve --host 0.0.0.0 --token-file token.txt --allow-host alerts.example")
+_add(compile_kernels, RUN_PANEL, "tocsin compile", "tocsin compile block counting", name="compile")
 _add(status, RUN_PANEL, "tocsin status", "tocsin status --json | jq '.groups[].lag'")
 _add(
     subscribe,

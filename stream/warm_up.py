@@ -1,16 +1,18 @@
 """Builds and queries a tiny index, so that every worker module is imported and every kernel is compiled.
 
-Run ``python -m tocsin.stream.warm_up [ENGINE]`` after installing to fill Numba's disk cache.
-Otherwise the job does it at its first start.
+Running this module is the same as ``tocsin compile``.
 """
 
 from __future__ import annotations
 
+import os
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import cache, partial
 from itertools import product
 from pathlib import Path
+from typing import Literal
 
 import msgspec
 import pyarrow as pa
@@ -21,6 +23,7 @@ from tocsin.index.block.collect import few
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.traversal.heaps import MAX_HEAP_SIZE
 from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.contract.engine import Parts
 from tocsin.index.decoding.projection import Projection
 from tocsin.index.engines import engine_named
 from tocsin.index.events.event_block import EventBlock
@@ -37,7 +40,6 @@ from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.values import Value
 from tocsin.stream.workers import indexer, matcher, rows
 from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.kernel_marker import mark
 from tocsin.stream.workers.spool import SpoolPlan
 
 FILTERS = (
@@ -81,6 +83,8 @@ TOPS = (2, MAX_HEAP_SIZE + 1)
 UNSHARED = ("m = 0", "m in (0, 1)", "m = 2 ^2 and k = 2 or m = 2 and n = 2")
 """Matches that no two events share are gathered per event, and sorted if a subscription has several clauses."""
 
+_WIDE_PRIORITIES = (0.1, 1e10)
+
 SORTED, LONG = 600, 2100
 """Block sizes: one that is sorted by month, and one with long chunks because all its events have the same month."""
 
@@ -89,35 +93,66 @@ BLOCKS = (1, 400)
 
 
 def warm_up(engine: str = "block") -> None:
-    """Run subscriptions and events through the workers' code, with the array types that occur in production.
+    """Load or compile all kernels of an engine, named as in ``job.engine``, in this process."""
+    for step in steps(engine):
+        step()
+    _unshared_parts.cache_clear()
 
-    Parameters
-    ----------
-    engine
-        The engine to warm up, as in ``job.engine``.
+
+def steps(engine: str) -> list[Callable[[], None]]:
+    """Return independent functions that together call every kernel with the array types that occur in production.
+
+    `tocsin.index.jit.compile_process` runs them in parallel, starting from both ends of the list.
     """
+    as_workers = partial(_with_index, _match_as_workers, engine)
+    scans = [partial(_with_index, _scan, engine, format_) for format_ in ("json", "avro")]
+    if engine != "block":
+        return [as_workers, *scans]
+    top_k = [partial(_match_top_k, words) for words in DEFAULT_WIDTHS]
+    unshared = [partial(_match_unshared, words) for words in DEFAULT_WIDTHS]
+    return [*top_k, as_workers, partial(_with_index, _match_sorted), _decode_one, *unshared, *scans]
+
+
+def code_bytes(engine: str) -> int:
+    """Return the rough size of an engine's cached kernels, against which progress is measured."""
+    return 10_000_000 if engine == "block" else 2_500_000
+
+
+def _with_index(step: Callable[..., None], *arguments: str) -> None:
     with tempfile.TemporaryDirectory(prefix="tocsin-warm-up-") as folder:
-        index = str(Path(folder) / "index")
-        writer = IndexWriter(index)
-        for part in range(2):  # two segments, so that merging their matches is warm too
-            ids = [f"{part}-{i}".encode() for i in range(len(FILTERS))]
-            shard_numbers(ByteRows.of(ids), shards=2)  # the only extra kernel that sharding needs
-            values = [msgspec.json.encode({"filter": text, "labels": {"of": "warm-up"}}) for text in FILTERS]
-            version = writer.publish([build_segment(index, ids, values, engine)], [], {0: part + 1})
-        for emit, top, repeats in product(("match", "event"), (0, 2), BLOCKS):
-            match(index, version, EVENTS * repeats, top, emit, engine)
-        for events in BLOCKS_OF_PLAIN:
-            match(index, version, events, 0, "match", engine)
-        match(index, version, [encode_event_avro(Event({"a": ("x",)}))], 0, "match", engine, Decoding("avro"))
-        if engine == "block":  # only this engine sorts events
-            _match_sorted(str(Path(folder) / "sorted"))
-            _match_unshared()
-            EventDecoder(Projection(frozenset("a")), DEFAULT_LIMITS).decode_one(PLAIN, 0, 0)  # for `tocsin.Matcher`
-        if engine in [kind.name for kind in KEYWORD_ENGINES]:  # these reject most of FILTERS
-            value = msgspec.json.encode({"filter": "a has 'x' and b = 2", "mode": "threshold", "threshold": 0.5})
-            version = writer.publish([build_segment(index, [b"partial"], [value], engine)], [], {0: 3})
-            match(index, version, EVENTS, 0, "match", engine)
-        matcher.index_reader.cache_clear()
+        try:
+            step(str(Path(folder) / "index"), *arguments)
+        finally:
+            matcher.index_reader.cache_clear()
+
+
+def _scan(index: str, engine: str, format_: Literal["json", "avro"]) -> None:
+    """Decode events against the empty index, so that no other kernel has to be compiled first."""
+    events = EVENTS if format_ == "json" else [encode_event_avro(Event({"a": ("x",)}))]
+    match(index, 0, events, 0, "match", engine, Decoding(format_))
+
+
+def _decode_one() -> None:
+    EventDecoder(Projection(frozenset("a")), DEFAULT_LIMITS).decode_one(PLAIN, 0, 0)  # for `tocsin.Matcher`
+
+
+def _match_as_workers(index: str, engine: str) -> None:
+    """Run subscriptions and events through the workers' code."""
+    writer = IndexWriter(index)
+    for part in range(2):  # two segments, so that merging their matches is warm too
+        ids = [f"{part}-{i}".encode() for i in range(len(FILTERS))]
+        shard_numbers(ByteRows.of(ids), shards=2)  # the only extra kernel that sharding needs
+        values = [msgspec.json.encode({"filter": text, "labels": {"of": "warm-up"}}) for text in FILTERS]
+        version = writer.publish([build_segment(index, ids, values, engine)], [], {0: part + 1})
+    for emit, top, repeats in product(("match", "event"), (0, 2), BLOCKS):
+        match(index, version, EVENTS * repeats, top, emit, engine)
+    for events in BLOCKS_OF_PLAIN:
+        match(index, version, events, 0, "match", engine)
+    match(index, version, [encode_event_avro(Event({"a": ("x",)}))], 0, "match", engine, Decoding("avro"))
+    if engine in [kind.name for kind in KEYWORD_ENGINES]:  # these reject most of FILTERS
+        value = msgspec.json.encode({"filter": "a has 'x' and b = 2", "mode": "threshold", "threshold": 0.5})
+        version = writer.publish([build_segment(index, [b"partial"], [value], engine)], [], {0: 3})
+        match(index, version, EVENTS, 0, "match", engine)
 
 
 def _match_sorted(index: str) -> None:
@@ -129,20 +164,32 @@ def _match_sorted(index: str) -> None:
         snapshot.match(_block([{"m": (i % months,), "k": (level,)} for i in range(events)], top))
 
 
-def _match_unshared() -> None:
-    """Match events with unshared and then shared matches, one of them weighted, at every mask width.
-
-    The filters are repeated, because different kernels order a few matches.
-    """
-    expressions = [*map(parse_filter, UNSHARED)] * (few.MAX_MATCHES + 1)
-    parts = BlockEngine().build([Subscription(f"{i:04d}", expression) for i, expression in enumerate(expressions)])
-    for words in DEFAULT_WIDTHS:
-        segment = BlockEngine(words).open(parts)
+def _match_unshared(words: int) -> None:
+    """Match events with unshared and then shared matches, one of them weighted, at one mask width."""
+    for wide in (False, True):
+        segment = BlockEngine(words).open(_unshared_parts(wide))
         for m, repeats in product((0, 2), (1, 4)):
             events = [Event({"m": (m,), "k": (2,)})] * repeats + [Event({"m": (1,)}, {"m": (0.5,)})]
             segment.match(EventBlock.from_events(events))
-        for top in (0, *TOPS):
-            segment.match(_block([{"m": (3,)}], top))
+        segment.match(_block([{"m": (3,)}], 0))
+
+
+def _match_top_k(words: int) -> None:
+    segment = BlockEngine(words).open(_unshared_parts(False))
+    for top in TOPS:
+        segment.match(_block([{"m": (3,)}], top))
+
+
+@cache
+def _unshared_parts(wide: bool) -> Parts:
+    """Index `UNSHARED`. Different kernels order a few matches, many, and scores too ``wide`` to share a sort key."""
+    expressions = [*map(parse_filter, UNSHARED)] * (few.MAX_MATCHES + 1)
+    return BlockEngine().build(
+        [
+            Subscription(f"{i:04d}", expression, _WIDE_PRIORITIES[i % 2] * wide)
+            for i, expression in enumerate(expressions)
+        ]
+    )
 
 
 def _levels(month: int, least: int) -> Expression:
@@ -215,5 +262,4 @@ def _records(keys: Sequence[bytes | None], values: Sequence[bytes]) -> pa.Record
 
 
 if __name__ == "__main__":
-    warm_up(*sys.argv[1:])
-    mark(*sys.argv[1:2] or ("block",))
+    os.execv(sys.executable, [sys.executable, "-P", "-m", "tocsin.stream.cli", "compile", *(sys.argv[1:] or ["block"])])

@@ -100,6 +100,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    os.environ["TOCSIN_COMPILE"] = "inline"  # otherwise a Matcher would answer from the oracle after every edit
     config.addinivalue_line("markers", "slow: starts a JVM or takes long; 'make test-fast' omits it")
     config.addinivalue_line("markers", "exhaustive: repeats what other tests cover; 'make test' omits it")
     config.addinivalue_line("markers", "every_engine: a contract test that 'make test' runs on all of its engines")

@@ -6,7 +6,6 @@ import os
 import re
 import subprocess
 import sys
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -128,13 +127,14 @@ def test_the_image_precompiles_the_kernels_into_the_volume() -> None:
         "USER tocsin",
         "WORKDIR /data",
         "ENV NUMBA_CACHE_DIR=",
-        "RUN python -m tocsin.stream.warm_up",
+        "ENV TOCSIN_PORTABLE=1",
+        "RUN tocsin compile",
         "VOLUME /data",
     )
     places = [DOCKERFILE.index(f"\n{line}") for line in order]
     assert places == sorted(places)
     assert Path(re.findall(r"^ENV NUMBA_CACHE_DIR=(\S+)", DOCKERFILE, re.MULTILINE)[0]).is_relative_to("/data")
-    assert find_spec("tocsin.stream.warm_up") is not None
+    assert parse(["compile"])[0] == "compile"
 
 
 def test_the_image_cache_is_writable_by_the_job_user() -> None:
@@ -153,7 +153,7 @@ def test_kernels_are_cached_in_numba_cache_dir(tmp_path: Path) -> None:
     cached = set()
     for _ in range(2):
         subprocess.run([sys.executable, "-c", program], check=True, env=environment, cwd=ROOT)
-        cached |= {(path, path.stat().st_mtime_ns) for path in (tmp_path / "numba").rglob("byte_rows._gather*")}
+        cached |= {(path, path.stat().st_mtime_ns) for path in (tmp_path / "numba").rglob("*._gather*.nbc")}
     assert len(cached) == 1, "one compiled form, not compiled again"
 
 

@@ -93,6 +93,7 @@ class Worker:
     def _single_event_call(index: str) -> Callable[[bytes], object]:
         """Return ``tocsin.Matcher.match``. The release has no such class, so it matches a block of one event."""
         if not IS_RELEASE:
+            import_module("tocsin.index.jit.compilation").await_kernels("block")  # never measure the oracle
             return import_module("tocsin").Matcher.open(index).match  # type: ignore[no-any-return]
         snapshot = matcher.index_reader(index, "block").at(1, None)
         to_block = import_module("index.event_block").EventBlock.from_events

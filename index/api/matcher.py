@@ -15,6 +15,7 @@ from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput, JsonText, SubscriptionInput
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.memory_index import MemoryIndex
+from tocsin.index.api.oracle_search import Outcome, match_with_oracle
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Explanation, Match, Subscription
 from tocsin.index.api.search import match_block, match_event
@@ -22,6 +23,7 @@ from tocsin.index.contract.engine import SelectiveEngine
 from tocsin.index.decoding.projection import EVERYTHING, projection_of
 from tocsin.index.engines import engine_named
 from tocsin.index.explain.explanation import explain
+from tocsin.index.jit.compilation import await_kernels
 from tocsin.index.jit.locks import delay_fork
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath
@@ -39,6 +41,8 @@ class Matcher:
 
     All methods are thread-safe, and each call is atomic. Calls on one matcher run one at a time. A fork waits for the
     calls in other threads, so the child can use the matcher.
+
+    Until the engine's kernels are compiled, which a child process does once, a slower evaluator gives the same results.
 
     Parameters
     ----------
@@ -90,6 +94,7 @@ class Matcher:
         if self._loader is not None:
             with delay_fork(), self._lock:
                 self._index = self._loader.load()
+                self._index.poll_kernels()  # start compiling before the first event arrives
 
     def save(self, directory: AnyPath) -> None:
         """Write the subscriptions to an index directory, atomically replacing an earlier save.
@@ -99,6 +104,7 @@ class Matcher:
         TocsinError
             The directory holds a job's index or cannot be written.
         """
+        await_kernels(self._index.engine.name)
         with delay_fork(), self._lock:
             save_index(self._snapshot(), self._index.engine, directory)
 
@@ -184,7 +190,7 @@ class Matcher:
 
     def __len__(self) -> int:
         with delay_fork(), self._lock:
-            return self._snapshot().stats.subscriptions
+            return self._snapshot().stats.subscriptions if self._index.poll_kernels() else self._index.count()
 
     def match(self, event: EventInput, *, top: int | None = None, time: datetime | None = None) -> list[Match]:
         """Return the subscriptions that an event satisfies, by descending score and then ascending id.
@@ -205,6 +211,11 @@ class Matcher:
         """
         microseconds, limit = conversion.to_microseconds(time), conversion.to_top(top)
         text = conversion.to_event_text(event)
+        if (outcome := self._match_while_compiling([text], microseconds, limit)) is not None:
+            (matches,), errors = outcome
+            if errors:
+                raise errors[0]
+            return matches
         with delay_fork(), self._lock:
             snapshot = self._snapshot()
             return match_event(snapshot, self._decoder_for(snapshot).decode_one(text, microseconds, limit))
@@ -242,19 +253,9 @@ class Matcher:
             except ValidationError as error:
                 errors[position] = error
                 texts.append(b"")  # invalid too, so it gets no matches
-        matches: list[list[Match]] = [[] for _ in texts]
-        with delay_fork(), self._lock:
-            snapshot = self._snapshot()
-            for start in range(0, len(texts), _EVENTS_PER_BLOCK):
-                some = texts[start : start + _EVENTS_PER_BLOCK]
-                times = np.full(len(some), microseconds)
-                rows, block, rejected = self._decoder_for(snapshot).decode_many(some, times, limit)
-                for row, problem in rejected.items():
-                    errors.setdefault(start + row, problem)
-                if rejected and on_error is None:
-                    break
-                for row, found in zip(rows.tolist(), match_block(snapshot, block), strict=True):
-                    matches[start + row] = found
+        outcome = self._match_while_compiling(texts, microseconds, limit)
+        matches, rejected = outcome or self._match_blocks(texts, microseconds, limit, stops=on_error is None)
+        errors = rejected | errors
         for position, problem in sorted(errors.items()):  # outside the lock, because on_error may use this matcher
             if on_error is None:
                 raise ValidationError(problem.code, f"event {position}: {problem.message}", problem.path)
@@ -276,6 +277,33 @@ class Matcher:
         with delay_fork():
             record = conversion.to_event_record(event, conversion.to_microseconds(time), self._limits)
             return conversion.summarise_explanation(explain(subscription, record))
+
+    def _match_while_compiling(self, texts: list[bytes], time: int, top: int) -> Outcome | None:
+        """Return the oracle's answer, or None once the kernels can be called."""
+        if self._index.poll_kernels():
+            return None
+        with delay_fork(), self._lock:
+            self._check_analyser()
+            outcome = match_with_oracle(self._index, texts, time, top, self._limits)
+        if outcome is None:
+            await_kernels(self._index.engine.name)  # without the lock, so that small calls and forks go ahead
+        return outcome
+
+    def _match_blocks(self, texts: list[bytes], time: int, top: int, stops: bool) -> Outcome:
+        """Match events with the engine. If ``stops`` is set, give up at the first block with an invalid event."""
+        matches: list[list[Match]] = [[] for _ in texts]
+        errors: dict[int, ValidationError] = {}
+        with delay_fork(), self._lock:
+            snapshot = self._snapshot()
+            for start in range(0, len(texts), _EVENTS_PER_BLOCK):
+                some = texts[start : start + _EVENTS_PER_BLOCK]
+                rows, block, rejected = self._decoder_for(snapshot).decode_many(some, np.full(len(some), time), top)
+                errors |= {start + row: problem for row, problem in rejected.items()}
+                if rejected and stops:
+                    break
+                for row, found in zip(rows.tolist(), match_block(snapshot, block), strict=True):
+                    matches[start + row] = found
+        return matches, errors
 
     def _validate(self, given: SubscriptionInput) -> records.Subscription:
         with delay_fork():  # lazy imports, cached properties and RE2 take locks too

@@ -11,6 +11,8 @@ from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine
 from tocsin.index.indexing import merge_policy
 from tocsin.index.indexing.merge_policy import MERGED_LIMIT, SegmentStat
+from tocsin.index.jit.compilation import await_kernels, poll_kernels
+from tocsin.index.search.deferred import DeferredMatcher
 from tocsin.index.search.reader import LiveSegment, Snapshot
 from tocsin.index.segments.deletions import NO_DELETIONS, union_ordinals
 from tocsin.index.segments.manifest import SegmentEntry
@@ -29,9 +31,35 @@ class MemoryIndex:
         self.engine = engine
         self._snapshot = snapshot or Snapshot(0, (), {})
         self._tail: dict[str, Subscription | None] = {}  # None is a tombstone
+        self._has_kernels, self._is_deferred = False, True
+
+    def poll_kernels(self) -> bool:
+        """Return whether `snapshot` can do without waiting for the compiler. Only `snapshot` calls any kernel."""
+        if not self._has_kernels and poll_kernels(self.engine.name):
+            self._has_kernels = True
+        return self._has_kernels
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether a segment splits words by earlier rules than the oracle does."""
+        return any(live.segment.info.outdated for live in self._snapshot.segments)
+
+    def count(self) -> int:
+        """Return the number of subscriptions, without applying the tail."""
+        changes = ((new is not None) - (self._snapshot.get(id_) is not None) for id_, new in self._tail.items())
+        return self._snapshot.stats.subscriptions + sum(changes)
+
+    def subscriptions(self) -> dict[str, Subscription]:
+        """Return all subscriptions by id, without applying the tail."""
+        found: dict[str, Subscription | None] = {}
+        for live in self._snapshot.segments:
+            deleted = set(live.dead.tolist())
+            found |= {s.id: s for ordinal, s in enumerate(live.segment.rows.subscriptions()) if ordinal not in deleted}
+        return {id_: subscription for id_, subscription in (found | self._tail).items() if subscription is not None}
 
     def put(self, subscriptions: Iterable[Subscription]) -> None:
         """Add or replace subscriptions that the engine can express."""
+        self.poll_kernels()  # start compiling before the first event arrives
         self._tail.update({subscription.id: subscription for subscription in subscriptions})
 
     def remove(self, id_: str) -> bool:
@@ -47,6 +75,12 @@ class MemoryIndex:
 
     def snapshot(self) -> Snapshot:
         """Apply the tail and return the current segments. If this is interrupted, the index is unchanged."""
+        if self._is_deferred:
+            await_kernels(self.engine.name)
+            old = self._snapshot
+            if any(isinstance(live.matcher, DeferredMatcher) for live in old.segments):
+                self._snapshot = Snapshot(old.version, list(map(_open, old.segments)), old.absorbed, old.shards)
+            self._is_deferred = False
         if self._tail:
             changed = ByteRows.of([id_.encode() for id_ in self._tail])
             added = [subscription for subscription in self._tail.values() if subscription is not None]
@@ -79,6 +113,10 @@ def live_subscriptions(live: LiveSegment) -> list[Subscription]:
     """Return the subscriptions of a segment that are not deleted."""
     ordinals = np.delete(np.arange(live.entry.segment.count), live.dead)
     return live.segment.rows.take(ordinals).subscriptions() if len(ordinals) else []
+
+
+def _open(live: LiveSegment) -> LiveSegment:
+    return replace(live, matcher=live.matcher.opened) if isinstance(live.matcher, DeferredMatcher) else live
 
 
 def _delete(live: LiveSegment, ids: ByteRows) -> LiveSegment:

@@ -9,6 +9,7 @@ from tocsin.index.api.memory_index import MemoryIndex, live_subscriptions
 from tocsin.index.contract.engine import Engine
 from tocsin.index.engines import ENGINES, engine_named
 from tocsin.index.indexing.garbage import collect
+from tocsin.index.search.deferred import DeferringEngine
 from tocsin.index.search.reader import IndexReader, LiveSegment, Snapshot
 from tocsin.index.segments.deletions import write_deletions
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry, VersionTaken, latest, latest_version, publish
@@ -60,7 +61,7 @@ class IndexLoader:
                     raise
 
     def _new_reader(self) -> IndexReader:
-        return IndexReader(self._directory, [make() for make in ENGINES.values()], whole=True)
+        return IndexReader(self._directory, [DeferringEngine(make()) for make in ENGINES.values()], whole=True)
 
 
 def save_index(snapshot: Snapshot, engine: Engine, directory: AnyPath) -> None:

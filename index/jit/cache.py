@@ -8,62 +8,103 @@ can store one's code under the other's name.
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import pickle
-import sys
 from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from numba import config
-from numba.core.caching import FunctionCache, IndexDataCacheFile
+from numba.core.caching import NullCache
+from numba.core.compiler import CompileResult
+from numba.core.serialize import dumps
 
 from tocsin.index.jit.bundles import Bundle
-from tocsin.index.jit.source_hash import module_hash
+from tocsin.index.jit.folders import cache_folders, read_cached, writable_folder, write_cached
+from tocsin.index.jit.source_hash import module_hash, read_source
 
 
-class KernelCache(FunctionCache):
-    """Numba's function cache, in the folder that Numba chooses, with Tocsin's keys and file names."""
+class KernelBusy(BaseException):
+    """Another process is compiling the kernel whose file is named. Handlers of ordinary errors must let this pass."""
+
+
+@contextmanager
+def claim_file(name: str, wait: bool = True) -> Iterator[None]:
+    """Hold the right to create a cache file, so that processes which start together compile each kernel once.
+
+    Raises
+    ------
+    KernelBusy
+        Another process has the right, and ``wait`` is false.
+    """
+    with ExitStack() as held:
+        if not any((folder / name).exists() for folder in cache_folders()) and (folder := writable_folder()):
+            path = (folder / name).with_suffix(".lock")
+            try:
+                path.parent.mkdir(parents=True, exist_ok=True)
+                fcntl.flock(held.enter_context(path.open("ab")), fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+            except BlockingIOError:
+                raise KernelBusy(name) from None
+            except OSError:
+                pass  # without a lock, the kernel may be compiled twice
+        yield
+
+
+class KernelCache(NullCache):
+    """The files of one kernel, named ``package/module.kernel-<source hash>-<hash of signature and target>.nbc``."""
+
+    claim: Callable[[str], AbstractContextManager[None]] = staticmethod(claim_file)
+    """Entered around the loading or compiling of each file. `tocsin.index.jit.compile_process` replaces it."""
 
     def __init__(self, function: Callable[..., Any]) -> None:
-        super().__init__(function)  # type: ignore[no-untyped-call]
-        name = f"{function.__module__.rpartition('.')[2]}.{function.__name__}"
-        source_hash = _digest(module_hash(Path(function.__code__.co_filename)))
-        self._cache_file = _KernelFiles(self.cache_path, name, source_hash)
+        self._package, _, module = function.__module__.rpartition(".")
+        self._kernel = f"{module}.{function.__name__}-"
+        self._source = Path(function.__code__.co_filename)
+        self._closure = function.__closure__ or ()
+        read_source(self._source)
 
-    def _index_key(self, sig: Any, codegen: Any) -> Any:
-        # The source hash replaces Numba's hash of the bytecode, which changes when a docstring is added.
-        signature, target, (_, closure) = super()._index_key(sig, codegen)  # type: ignore[no-untyped-call]
-        return signature, target, closure
+    def file_name(self, signature: Any, context: Any) -> str:
+        """Return the name of the file for these argument types, relative to a cache folder."""
+        fields = [name for argument in signature for name in _field_names(argument)]
+        closure = [dumps(cell.cell_contents) for cell in self._closure]
+        return str(
+            Path(self._package, f"{self._current}{_digest(*signature, *fields, *closure, target_key(context))}.nbc")
+        )
 
-
-class _KernelFiles(IndexDataCacheFile):
-    """The files of one kernel, named ``module.kernel-<source hash>-<hash of signature and options>.nbc``."""
-
-    def __init__(self, folder: str, kernel: str, source_hash: str) -> None:
-        super().__init__(folder, kernel, source_hash)  # type: ignore[no-untyped-call]
-        self._kernel, self._current = f"{kernel}-", f"{kernel}-{source_hash}-"
-
-    def load(self, key: Any) -> Any:
+    def load_overload(self, sig: Any, target_context: Any) -> Any:
         """Return the cached code, or None if its file is missing, truncated or refers to classes that are gone."""
-        try:
-            stored_key, compiled = self._load_data(self._name(key))  # type: ignore[no-untyped-call]
-        except (OSError, EOFError, pickle.UnpicklingError, ImportError, AttributeError):
-            return None
-        return compiled if stored_key == key else None
+        target_context.refresh()
+        for content in read_cached(self.file_name(sig, target_context)):
+            try:
+                signature, compiled = pickle.loads(content)
+            except (EOFError, pickle.UnpicklingError, ImportError, AttributeError):
+                continue
+            if signature == sig:
+                return CompileResult._rebuild(target_context, *compiled)
+        return None
 
-    def save(self, key: Any, data: Any) -> None:
-        """Store the code atomically and delete this kernel's files for other source hashes."""
-        self._save_data(self._name(key), (key, data))  # type: ignore[no-untyped-call]
-        for file in Path(self._cache_path).glob(f"{self._kernel}*.nb[ci]"):
-            if not file.name.startswith(self._current):
-                file.unlink(missing_ok=True)
+    def save_overload(self, sig: Any, cres: Any) -> None:
+        """Store the code if possible, and delete this kernel's files for other source hashes."""
+        folder = writable_folder()
+        if folder is None or cres.library.has_dynamic_globals:  # such code holds addresses of this process
+            return
+        with suppress(OSError):  # a full disk must not fail the call
+            write_cached(self.file_name(sig, cres.target_context), dumps((sig, cres._reduce())))
+            for file in (folder / self._package).glob(f"{self._kernel}*"):
+                if not file.name.startswith(self._current):
+                    file.unlink(missing_ok=True)
 
-    def _name(self, key: Any) -> str:
-        arguments, *rest = key
-        fields = [name for argument in arguments for name in _field_names(argument)]
-        options = sys.implementation.cache_tag, config.BOUNDSCHECK, int(config.OPT)  # type: ignore[attr-defined]
-        return f"{self._current}{_digest(*arguments, *fields, *rest, *options)}.nbc"
+    @cached_property
+    def _current(self) -> str:
+        return f"{self._kernel}{_digest(module_hash(self._source))}-"
+
+
+def target_key(context: Any) -> str:
+    """Return a hash of the processor and the compiler options that a Numba context generates code for."""
+    return _digest(context.codegen().magic_tuple(), config.BOUNDSCHECK, int(config.OPT))  # type: ignore[attr-defined]
 
 
 def _field_names(numba_type: Any) -> Iterator[str]:

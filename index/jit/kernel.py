@@ -13,14 +13,18 @@ from functools import cached_property
 from typing import Any
 
 from numba import config
+from numba.core.compiler_lock import global_compiler_lock
 from numba.core.registry import CPUDispatcher
 
 from tocsin.index.jit.bundles import bundle
 from tocsin.index.jit.cache import KernelCache
 from tocsin.index.jit.linking import linked_type
+from tocsin.index.jit.portable import select_target
 from tocsin.index.jit.unsigned_indices import KernelCompiler
 
 __all__ = ["bundle", "inlined", "kernel"]
+
+select_target()
 
 
 class Kernel(CPUDispatcher):
@@ -30,6 +34,12 @@ class Kernel(CPUDispatcher):
         options = {"nopython": True, "nogil": True, "_nrt": False, "no_cfunc_wrapper": True, **options}
         super().__init__(function, targetoptions=options, pipeline_class=KernelCompiler)
         self._cache = KernelCache(function)
+
+    def compile(self, sig: Any) -> Any:
+        """Load or compile the code for a tuple of argument types, unless another process is compiling it already."""
+        # The compiler lock comes first: a fork waits for it, so no child inherits the claim.
+        with global_compiler_lock, self._cache.claim(self._cache.file_name(sig, self.targetctx)):
+            return super().compile(sig)
 
     @cached_property
     def _numba_type_(self) -> Any:

@@ -10,14 +10,16 @@ from __future__ import annotations
 import ast
 import hashlib
 import os
+import zlib
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import cache
-from importlib.util import cache_from_source
 from pathlib import Path
 
 import llvmlite
 import numba
+
+from tocsin.index.jit.folders import read_cached, write_cached
 
 _PACKAGE = "tocsin"
 _ROOT = Path(__file__).parents[2]
@@ -31,18 +33,33 @@ def module_hash(file: Path) -> str:
         imported = _imported_files(pending.pop()) - found
         found |= imported
         pending += imported
-    return _combine(found)
+    return _combine(_summarize(module)[0] for module in found)
 
 
 @cache
 def library_hash() -> str:
-    """Return the hash of all modules that any kernel can be compiled from."""
-    # Names that start with a dot are editors' lock files, which are dangling links.
-    return _combine([file for package in ("index", "schemas") for file in (_ROOT / package).rglob("[!.]*.py")])
+    """Return the hash of the text of all modules that any kernel can be compiled from. It needs no parsing."""
+    return _combine(hashlib.sha256(read_source(file)).hexdigest() for file in _library_files())
 
 
-def _combine(files: Iterable[Path]) -> str:
-    digests = sorted(_summarize(file)[0] for file in files)
+@cache
+def read_source(file: Path) -> bytes:
+    """Return a module's text as this process first read it."""
+    return file.read_bytes()
+
+
+def _library_files() -> list[Path]:
+    files = []
+    for package in ("index", "schemas"):
+        for folder, inner, names in os.walk(_ROOT / package):
+            inner[:] = [name for name in inner if name != "__pycache__"]
+            # Names that start with a dot are editors' lock files, which are dangling links.
+            files += [Path(folder, name) for name in names if name.endswith(".py") and not name.startswith(".")]
+    return files
+
+
+def _combine(parts: Iterable[str]) -> str:
+    digests = sorted(parts)
     if len(digests) < 2:  # a hash that covers no imports would accept stale kernels
         raise RuntimeError(f"Tocsin's source files were not found in {_ROOT}; install it with its .py files")
     return hashlib.sha256(" ".join([numba.__version__, llvmlite.__version__, *digests]).encode()).hexdigest()
@@ -58,21 +75,19 @@ def _imported_files(file: Path) -> set[Path]:
 def _summarize(file: Path) -> list[str]:
     """Return the digest of a module's code, followed by the names that it imports from Tocsin.
 
-    The result is stored next to the module's bytecode, because parsing all modules would slow down every start.
+    The result is kept in the kernel cache, because parsing all modules would slow down every start.
     """
-    source = file.read_bytes()
+    source = read_source(file)
     key = hashlib.sha256(source).hexdigest()
-    stored = Path(cache_from_source(file)).with_suffix(".summary")
-    with suppress(OSError, ValueError):
-        first, *summary, last = stored.read_text().split()
-        if first == last == key:  # the key is repeated to detect a truncated file
-            return summary
+    name = f"summaries/{file.stem}.{zlib.crc32(bytes(file.parent).removeprefix(bytes(_ROOT))):x}.summary"
+    for stored in read_cached(name):
+        with suppress(ValueError):
+            first, *summary, last = stored.decode().split()
+            if first == last == key:  # the key is repeated to detect a truncated file
+                return summary
     summary = _parse(source)
-    with suppress(OSError):  # the installation may be read-only
-        stored.parent.mkdir(exist_ok=True)
-        temporary = stored.with_suffix(f".{os.getpid()}.tmp")
-        temporary.write_text(" ".join([key, *summary, key]))
-        temporary.replace(stored)
+    with suppress(OSError):
+        write_cached(name, " ".join([key, *summary, key]).encode())
     return summary
 
 
@@ -92,3 +107,8 @@ def _parse(source: bytes) -> list[str]:
 
 def _is_docstring(statement: ast.stmt) -> bool:
     return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
+
+
+# Kernels are hashed at their first call. Reading the sources now keeps an upgrade in between from giving the code of
+# this process the new version's hash.
+library_hash()

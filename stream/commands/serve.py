@@ -38,8 +38,10 @@ def serve(
     access = Access(host, port, token and token.strip(), tuple(allow_host or ()))
     require_extra()
     settings = load(context, config, overrides)
+    from tocsin.index.jit.compilation import cancel_compilations
     from tocsin.stream.server.server import Server
 
+    context.call_on_close(cancel_compilations)
     stop = threading.Event()
     with Server(settings, access) as server:
         for number in (signal.SIGINT, signal.SIGTERM):

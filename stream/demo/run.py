@@ -11,6 +11,8 @@ from functools import partial
 from pathlib import Path
 from typing import NoReturn
 
+from tocsin.index.block.engine import BlockEngine
+from tocsin.index.jit.compilation import compilation_of
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.demo.check import Answer, Difference, find_differences
@@ -86,7 +88,7 @@ class _Demo:
             require_extra()
             self.serve.bind().close()  # report a busy port before the slow steps
         java_executable()
-        with _folder(self.keep) as folder:
+        with _folder(self.keep) as folder, _compiling():
             self._fetch_jars(stop)
             with self.display.step("preparing flights and subscriptions") as step:
                 load = build_workload(self.events, self.subscriptions, self.seed, stop.check)
@@ -118,7 +120,7 @@ class _Demo:
             with self.display.step("sending the subscriptions"):
                 ensure_topics(settings)
                 traffic.subscribe(load.subscriptions, lambda: _check_alive(stop, broker))
-            stop.check()
+            self._await_kernels(broker, stop)
             with JobProcess(settings, folder) as job:
                 self._start(broker, job, stop)
                 if self.serve is not None:
@@ -130,6 +132,18 @@ class _Demo:
         finally:
             broker.close()
         return traffic
+
+    def _await_kernels(self, broker: Broker, stop: StopFlag) -> None:
+        stop.check()
+        compilation = compilation_of(BlockEngine.name)
+        if not compilation.poll():
+            with self.display.step("compiling the matching kernels, once", total=100) as step:
+                while not compilation.poll():
+                    done, seconds = compilation.estimate()
+                    step.update(int(100 * done), f"about {seconds:.0f} s left")
+                    stop.wait(0.1)
+                    broker.check()
+                step.update(note="")
 
     def _start(self, broker: Broker, job: JobProcess, stop: StopFlag) -> None:
         with self.display.step("starting the job, loading the subscriptions") as step:
@@ -224,6 +238,17 @@ def _wait(stop: StopFlag, broker: Broker, job: JobProcess, seconds: float) -> No
     stop.wait(seconds)
     broker.check()
     job.check()
+
+
+@contextmanager
+def _compiling() -> Iterator[None]:
+    """Compile missing kernels in the background, while the jars download and the broker starts."""
+    compilation = compilation_of(BlockEngine.name)
+    try:
+        compilation.poll()
+        yield
+    finally:
+        compilation.cancel()
 
 
 @contextmanager

@@ -47,9 +47,12 @@ def load() -> None:
     try:
         import pyspark.worker  # noqa: F401
 
+        from tocsin.index.jit.compilation import await_kernels
         from tocsin.stream.warm_up import warm_up
 
-        warm_up(os.environ.get(ENGINE, "block"))
+        engine = os.environ.get(ENGINE, "block")
+        await_kernels(engine)  # the driver has compiled them only on its own host
+        warm_up(engine)
     except Exception:
         traceback.print_exc()
     if threads() > 1:

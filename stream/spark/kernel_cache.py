@@ -1,19 +1,24 @@
-"""Fills the kernel cache in a child process before Spark starts."""
+"""Fills the kernel cache before Spark starts, or in advance."""
 
 from __future__ import annotations
 
-import os
-import subprocess
 import sys
 import threading
+import time
+from collections.abc import Sequence
 from pathlib import Path
 
+from tocsin.index.engines import engine_named
+from tocsin.index.jit.compilation import compilation_of
+from tocsin.index.jit.marker import is_marked, mark
 from tocsin.index.tools.parent_process import exit_with_parent
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.stop import StopRequest
 from tocsin.stream.common.wording import LogFunction
-from tocsin.stream.workers.kernel_marker import is_marked, mark
 
 COMPILING = "compiling the matching kernels, once, about a minute"
+
+_REPORT_SECONDS = 15.0
 
 
 def ensure_compiled(engine: str, log: Path, stop: StopRequest, say: LogFunction) -> None:
@@ -28,26 +33,45 @@ def ensure_compiled(engine: str, log: Path, stop: StopRequest, say: LogFunction)
     stop
         Cancels the compilation.
     say
-        Logs the start of the compilation, and its failure.
+        Logs the start of the compilation, its progress and its failure.
     """
     if is_marked(engine):
         return
     say(COMPILING)
-    command = [sys.executable, "-P", "-m", "tocsin.stream.spark.kernel_cache", engine, str(os.getpid())]
-    with log.open("ab") as output:
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+    compilation = compilation_of(engine)
+    compilation.log = log
+    due = time.monotonic() + _REPORT_SECONDS
     try:
-        while process.poll() is None and not stop.wait(0.1):
-            pass
-        if process.poll() and not stop.wait(0.5):
-            say(f"precompiling the kernels failed (see {log}); the workers will compile them on demand")
+        while not compilation.poll() and not stop.wait(0.1):
+            if time.monotonic() > due:
+                due += _REPORT_SECONDS
+                done, seconds = compilation.estimate()
+                say(f"compiling the matching kernels: {done:.0%}, about {seconds:.0f} s left")
+        if compilation.error is not None and not stop.wait(0.5):
+            say(f"precompiling the kernels failed: {compilation.error}; the workers will compile them on demand")
     finally:
-        process.kill()
-        process.wait()
+        compilation.cancel()
+
+
+def compile_engines(engines: Sequence[str]) -> None:
+    """Compile the kernels of these engines unless they are cached, with progress on standard error.
+
+    Raises
+    ------
+    TocsinError
+        An engine is unknown, or the compilation failed.
+    """
+    for engine in [engine_named(name).name for name in engines]:
+        compilation = compilation_of(engine)
+        if not compilation.poll():
+            print(f"tocsin: compiling the kernels of the engine {engine}, once", file=sys.stderr)
+            compilation.wait()
+        if compilation.error is not None:
+            raise TocsinError(f"cannot compile the kernels of the engine {engine}: {compilation.error}")
 
 
 def main(engine: str, parent: str) -> None:
-    """Entry point of the child process, which exits if its parent does."""
+    """Compile in this process, on one core, and exit early if the process ``parent`` does."""
     from tocsin.stream.warm_up import warm_up
 
     threading.Thread(target=exit_with_parent, args=(int(parent),), daemon=True).start()

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from itertools import product
 from pathlib import Path
+
+import pytest
 
 ROOT = Path(__file__).parents[2]
 
 COUNT = """
 from tocsin.stream.demo.workload import build_workload
 from tocsin.stream.warm_up import warm_up
-from tests.stream.test_warm_up import compiled, match_flights, match_sorted, match_texts, match_workloads
+from tests.stream.test_warm_up import compiled, match_flights, match_in_process
+from tests.stream.test_warm_up import match_sorted, match_texts, match_workloads
 
 warm_up()
 before = compiled()
@@ -21,6 +25,7 @@ match_flights(build_workload(1200, 500, 1, lambda: None))
 match_sorted()
 match_texts()
 match_workloads()
+match_in_process()
 print(sorted(compiled() - before))
 """
 
@@ -102,6 +107,42 @@ def match_workloads() -> None:
         events = source.events(2600)
         for size, top in product((1, 30, 64, 400, 512, 1300, 2600), (0, 10, 100)):
             matcher.match(EventBlock.from_events(events[:size], top))
+
+
+def match_in_process() -> None:
+    """Use a `Matcher` with every kind of predicate: new, changed and opened, with single events and batches."""
+    import tempfile
+    from contextlib import suppress
+
+    from tests.contract.support import CASES
+    from tocsin import Matcher, ValidationError
+
+    matcher = Matcher()
+    cases = [case for group in CASES.values() for case in group if "subscriptions" in case and "events" in case]
+    events = [item["event"] for case in cases for item in case["events"]]
+    for number, body in enumerate(body for case in cases for body in case["subscriptions"].values()):
+        with suppress(ValidationError):
+            matcher.add_many({f"case-{number}": body})
+    with tempfile.TemporaryDirectory() as index:
+        for change in range(3):
+            matcher.add_many(
+                {f"{i}": {"filter": "a exists", "priority": 1e6 if i % 2 else 0.1} for i in range(change * 300)}
+            )
+            matcher.save(index)
+            for one, top in product((matcher, Matcher.open(index)), (None, 1, 100)):
+                assert sum(len(one.match(event, top=top)) for event in events[::10])
+                for size in (1, 60, len(events)):
+                    one.match_many(events[:size], top=top)
+
+
+@pytest.mark.exhaustive
+def test_after_a_compilation_from_scratch_the_cache_is_complete(tmp_path: Path) -> None:
+    environment = os.environ | {"NUMBA_CACHE_DIR": str(tmp_path)}
+    subprocess.run([sys.executable, "-m", "tocsin.stream.warm_up"], env=environment, check=True)
+    files = set(tmp_path.rglob("*.nbc"))
+    subprocess.run([sys.executable, "-c", COUNT], cwd=ROOT, env=environment, check=True)
+    assert len(files) > 100
+    assert set(tmp_path.rglob("*.nbc")) == files
 
 
 def test_no_kernel_is_compiled_after_the_warm_up() -> None:

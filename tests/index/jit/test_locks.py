@@ -35,6 +35,7 @@ def assert_threads_agree(function, inputs, repeats):
     assert len(set(expected)) == len(inputs)
 
 
+@pytest.mark.slow  # compiles optional engines
 @pytest.mark.parametrize(("name", "template"), ONE_OF_EACH_MATCHER_CLASS.items())
 def test_threads_can_share_a_segment_matcher(name, template):
     engine = engine_named(name)

@@ -1,0 +1,260 @@
+"""Compiles all kernels of an engine in a child process, once for all processes that share the kernel cache.
+
+The child holds a lock file, which also shows its progress. It ends with its owner, unless the owner exits normally: a
+short program could otherwise never fill the cache. Each finished kernel stays cached in any case.
+"""
+
+from __future__ import annotations
+
+import atexit
+import fcntl
+import logging
+import os
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import cache
+from pathlib import Path
+
+from numba import config
+
+from tocsin.index.jit.compile_process import MAX_WORKERS, count_workers
+from tocsin.index.jit.folders import cache_folders, writable_folder
+from tocsin.index.jit.locks import synchronized
+from tocsin.index.jit.marker import is_marked, state_file
+from tocsin.schemas.errors import TocsinError
+
+MODE_VARIABLE = "TOCSIN_COMPILE"
+"""``background``, the default, or ``inline`` to compile each kernel in the calling thread at its first call."""
+
+WARM_UP = "tocsin.stream.warm_up"
+"""The module whose steps call every kernel. Only the child imports it."""
+
+_CPU_SECONDS, _USEFUL_CORES = 120.0, 3
+_PRIOR = 0.1
+"""The first estimate counts as much as this share of measured progress."""
+
+_POLL_SECONDS = 0.1
+
+
+class Compilation:
+    """The compilation of one engine's kernels, by this process's child or by any other process. Thread-safe.
+
+    Attributes
+    ----------
+    log
+        The file that receives the child's output; None chooses one in the kernel cache.
+    error
+        The reason why the compilation failed, or None. Kernels are then compiled at their first call.
+    """
+
+    def __init__(self, engine: str) -> None:
+        self.engine = engine
+        self.log: Path | None = None
+        self.error: str | None = None
+        self._is_done = bool(config.DISABLE_JIT)  # type: ignore[attr-defined]
+        self._was_interrupted = False
+        self._child: subprocess.Popen[bytes] | None = None
+        self._began = time.monotonic()
+        self._lock = threading.RLock()
+
+    @synchronized
+    def poll(self) -> bool:
+        """Return whether the compilation has finished or failed. Start it if no process is working on it."""
+        if self._is_done or self.error is not None:
+            return True
+        code = None if self._child is None else self._child.poll()
+        if is_marked(self.engine):
+            self._is_done = True
+            self.cancel()
+        elif code is not None:
+            self.cancel()
+            if code == -signal.SIGINT:  # the program has survived a Ctrl-C, so the next call starts again
+                self._was_interrupted = True
+            else:
+                self.error = f"the compiling process ended with status {code} (see {self.log})"
+        elif self._child is None:
+            try:
+                self._start()
+            except OSError as error:
+                self.error = str(error)
+        return self._is_done or self.error is not None
+
+    def wait(self) -> None:
+        """Return when the compilation has finished or failed. Show its progress if standard error is a terminal."""
+        if self.poll():
+            return
+        try:
+            with _progress_bar() as show:
+                while not self.poll():
+                    show(*self.estimate())
+                    time.sleep(_POLL_SECONDS)
+        except KeyboardInterrupt:
+            self._was_interrupted = True
+            self.cancel()
+            raise
+
+    def estimate(self) -> tuple[float, float]:
+        """Return the share of the work that is done, and the seconds that the rest will take."""
+        done, began = 0.0, time.time()
+        with suppress(OSError, ValueError):
+            done, began = map(float, self._file("progress").read_bytes().split())
+        expected = _CPU_SECONDS / min(count_workers(), _USEFUL_CORES)
+        return done, (1 - done) * (max(0.0, time.time() - began) + _PRIOR * expected) / (done + _PRIOR)
+
+    @synchronized
+    def cancel(self) -> None:
+        """End this process's child, if it has one."""
+        if (child := self._child) is not None:
+            self._disown()  # this ends the workers
+            child.kill()
+            child.wait()
+
+    @synchronized
+    def release(self) -> None:
+        """Let the child finish on its own, unless the user has pressed Ctrl-C."""
+        if self._was_interrupted or isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
+            self.cancel()
+        elif (child := self._child) is not None:
+            assert child.stdin is not None
+            with suppress(BrokenPipeError):
+                child.stdin.write(bytes(MAX_WORKERS + 1))
+            self.forget()
+
+    def forget(self) -> None:
+        """Stop being the child's owner without ending it, as a forked copy of the owner must."""
+        if (child := self._child) is not None:
+            self._disown()
+            child.returncode = 0  # otherwise Popen warns that it is still running
+
+    def _disown(self) -> None:
+        assert self._child is not None
+        assert self._child.stdin is not None
+        self._child.stdin.close()
+        self._child = None
+
+    def _start(self) -> None:
+        """Start a child and hand it the lock, unless another process has the lock."""
+        progress = self._file("progress")
+        with progress.open("ab", buffering=0) as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return
+            if is_marked(self.engine):  # the previous holder has just finished
+                return
+            lock.truncate(0)
+            lock.write(b"0.0000 %f" % time.time())
+            self.log = self.log or self._file("log")
+            with self.log.open("ab") as log:
+                self._child = subprocess.Popen(
+                    [_interpreter(), "-P", "-m", "tocsin.index.jit.compile_process", WARM_UP, self.engine, progress],
+                    bufsize=0,
+                    stdin=subprocess.PIPE,
+                    stdout=log,  # not ours: the reader of a pipe would wait for the child
+                    stderr=log,
+                    pass_fds=[lock.fileno()],
+                    env=_environment(),
+                    cwd="/",
+                )
+
+    def _file(self, suffix: str) -> Path:
+        folder = writable_folder()
+        if folder is None:
+            first, second = cache_folders()
+            raise PermissionError(f"neither {first} nor {second} is writable; set NUMBA_CACHE_DIR to a folder that is")
+        return folder / state_file(self.engine, suffix)
+
+
+_compilations: dict[str, Compilation] = {}
+
+
+def compilation_of(engine: str) -> Compilation:
+    """Return this process's view of the compilation of an engine's kernels. Nothing is started yet."""
+    return _compilations.get(engine) or _compilations.setdefault(engine, Compilation(engine))
+
+
+def cancel_compilations() -> None:
+    """End all compiling children of this process."""
+    for compilation in list(_compilations.values()):
+        compilation.cancel()
+
+
+def is_inline() -> bool:
+    """Return whether `MODE_VARIABLE` asks for kernels to be compiled at their first call."""
+    mode = os.environ.get(MODE_VARIABLE) or "background"
+    if mode not in ("background", "inline"):
+        raise TocsinError(f"{MODE_VARIABLE} must be background or inline, not {mode!r:.40}")
+    return mode == "inline"
+
+
+def poll_kernels(engine: str) -> bool:
+    """Return whether an engine's kernels should be called now. Otherwise they are being compiled in the background."""
+    if is_inline():
+        return True
+    compilation = compilation_of(engine)
+    is_over = compilation.poll()
+    if compilation.error is not None:
+        _warn_once(f"tocsin: cannot compile in the background, so first calls will be slow: {compilation.error}")
+    elif not is_over:
+        _warn_once("tocsin: compiling the matching kernels in the background, once; matching is slower until then")
+    return is_over
+
+
+def await_kernels(engine: str) -> None:
+    """Wait until an engine's kernels should be called."""
+    while not poll_kernels(engine):
+        compilation_of(engine).wait()
+
+
+@cache
+def _warn_once(message: str) -> None:
+    logging.getLogger("tocsin").warning(message)
+
+
+def _interpreter() -> str:
+    """Return the path of Python. In a program that embeds it, such as uWSGI, `sys.executable` is that program."""
+    installed = Path(sys.exec_prefix, "bin", f"python{sys.version_info.major}.{sys.version_info.minor}")
+    for path in () if getattr(sys, "frozen", False) else (Path(sys.executable or ""), installed):
+        if path.name.lower().startswith("python") and os.access(path, os.X_OK):
+            return str(path)
+    raise FileNotFoundError(f"no Python interpreter was found (sys.executable is {sys.executable!r})")
+
+
+def _environment() -> dict[str, str]:
+    """Return the variables with which the child imports the same modules and uses the same cache."""
+    variables = {
+        "PYTHONPATH": os.pathsep.join(str(Path(path).absolute()) for path in sys.path),
+        MODE_VARIABLE: "inline",
+    }
+    if config.CACHE_DIR:  # type: ignore[attr-defined]
+        variables["NUMBA_CACHE_DIR"] = str(cache_folders()[0].parent)
+    return {**os.environ, **variables, "OPENBLAS_NUM_THREADS": "1"}
+
+
+@contextmanager
+def _progress_bar() -> Iterator[Callable[[float, float], None]]:
+    """Yield a function that shows the share done and the seconds left."""
+    from rich.console import Console
+    from rich.progress import BarColumn, Progress, TaskProgressColumn
+
+    console = Console(stderr=True)
+    columns = "compiling the matching kernels", BarColumn(), TaskProgressColumn(), "{task.description}"
+    with Progress(
+        *columns, console=console, transient=True, redirect_stdout=False, disable=not console.is_terminal
+    ) as bar:
+        task = bar.add_task("", total=1)
+        yield lambda done, left: bar.update(task, completed=done, description=f"about {5 * (left // 5 + 1):.0f} s left")
+
+
+def _for_all(action: Callable[[Compilation], None]) -> None:
+    for compilation in list(_compilations.values()):
+        action(compilation)
+
+
+atexit.register(_for_all, Compilation.release)
+os.register_at_fork(after_in_child=lambda: _for_all(Compilation.forget))

@@ -1,0 +1,26 @@
+"""A file in the kernel cache that tells, without loading them, that all kernels of an engine are compiled."""
+
+from __future__ import annotations
+
+from numba.core.registry import cpu_target
+
+from tocsin.index.jit.cache import target_key
+from tocsin.index.jit.folders import read_cached, write_cached
+from tocsin.index.jit.portable import select_target
+from tocsin.index.jit.source_hash import library_hash
+
+
+def is_marked(engine: str) -> bool:
+    """Return whether the engine's kernels are cached for the current code and processor."""
+    return library_hash().encode() in read_cached(state_file(engine, "compiled"))
+
+
+def mark(engine: str) -> None:
+    """Record that all of the engine's kernels are cached."""
+    write_cached(state_file(engine, "compiled"), library_hash().encode())
+
+
+def state_file(engine: str, suffix: str) -> str:
+    """Return the name of a file about an engine's kernels for this processor, relative to a cache folder."""
+    select_target()
+    return f"{engine}-{target_key(cpu_target.target_context)}.{suffix}"

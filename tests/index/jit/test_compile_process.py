@@ -1,0 +1,228 @@
+"""The compiling child process, tried on two tiny kernels in an empty cache."""
+
+import os
+import pty
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+
+import psutil
+import pytest
+
+from tests.support.waiting import wait_for
+from tocsin import TocsinError
+from tocsin.index.jit import compilation, portable
+
+pytestmark = pytest.mark.slow
+
+STEPS = """
+import os, time
+from pathlib import Path
+from numba.core import event
+from tocsin.index.jit.kernel import kernel
+
+HERE = Path(__file__).parent
+
+class Recorder(event.Listener):
+    def on_start(self, started):
+        with (HERE / "compiled").open("a") as file:
+            print(started.data["dispatcher"].__name__, file=file)
+    def on_end(self, ended):
+        pass
+
+event.register("numba:compile", Recorder())
+
+@kernel
+def shared(x):
+    return x + 1
+
+@kernel
+def last(x):
+    return x + 2
+
+def gated():
+    shared(1)
+    (HERE / "waiting").touch()
+    while not (HERE / "go").exists():
+        time.sleep(0.02)
+    last(1)
+
+def steps(engine):
+    with (HERE / "children").open("a") as file:
+        print(os.getpid(), file=file)
+    return [gated, lambda: shared(1)] if engine == "tiny" else [lambda: 1 / 0]
+
+def code_bytes(engine):
+    return 30_000
+"""
+PRELUDE = """
+import os, sys, time
+from tocsin.index.jit import compilation
+from tocsin.index.jit.compilation import await_kernels, poll_kernels
+from tocsin.index.jit.marker import is_marked
+compilation.WARM_UP = "tiny_steps"
+"""
+
+
+class Programs:
+    def __init__(self, folder):
+        self.folder, self.started = folder, []
+        (folder / "tiny_steps.py").write_text(STEPS)
+
+    def start(self, program, stderr=subprocess.PIPE, **variables):
+        environment = os.environ | {"NUMBA_CACHE_DIR": "cache", "TOCSIN_COMPILE": "", "TERM": "xterm"} | variables
+        command = [sys.executable, "-c", PRELUDE + program]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": stderr}
+        self.started.append(
+            subprocess.Popen(command, cwd=self.folder, env=environment, text=True, start_new_session=True, **pipes)
+        )
+        return self.started[-1]
+
+    def run(self, program, **variables):
+        process = self.start(program, **variables)
+        output = process.communicate(timeout=240)
+        assert process.returncode == 0, output
+        return output
+
+    def lines(self, name):
+        return (self.folder / name).read_text().split()
+
+    def compilers(self):
+        """Wait until the first kernel is cached, and return the child and its workers."""
+        wait_for((self.folder / "waiting").exists, 240, "the first kernel was not compiled")
+        child = psutil.Process(int(self.lines("children")[-1]))
+        return [child, *child.children()]
+
+    def let_finish(self):
+        (self.folder / "go").touch()
+
+
+@pytest.fixture
+def programs(tmp_path):
+    programs = Programs(tmp_path)
+    yield programs
+    for process in programs.started:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+
+def await_end(processes):
+    def has_ended(process):
+        with suppress(psutil.NoSuchProcess):
+            return process.status() == psutil.STATUS_ZOMBIE
+        return True
+
+    wait_for(lambda: all(map(has_ended, processes)), 120, "a compiling process is still running")
+
+
+def test_processes_that_start_together_compile_each_kernel_once(programs):
+    program = "print(poll_kernels('tiny'), flush=True); await_kernels('tiny')"
+    program += "; import tiny_steps; print(tiny_steps.last(1), is_marked('tiny'), is_marked('other'))"
+    both = [programs.start(program) for _ in range(2)]
+    assert [process.stdout.readline() for process in both] == ["False\n"] * 2
+    programs.let_finish()
+    for process in both:
+        output, errors = process.communicate(timeout=240)
+        assert (output, errors.count("\n")) == ("3 True False\n", 1), errors
+    assert len(programs.lines("children")) == 1
+    assert programs.lines("compiled") == ["shared", "last"]
+
+
+def test_the_child_outlives_a_short_program_without_holding_its_pipes(programs):
+    assert programs.run("print(poll_kernels('tiny'))")[0] == "False\n"
+    compilers = programs.compilers()
+    programs.let_finish()
+    await_end(compilers)
+    assert list(programs.folder.glob("cache/*/tiny-*.compiled"))
+
+
+@pytest.mark.parametrize(
+    ("program", "number"),
+    [
+        ("await_kernels('tiny')", signal.SIGINT),
+        ("poll_kernels('tiny'); input()", signal.SIGINT),
+        ("poll_kernels('tiny'); os.fork(); input()", signal.SIGKILL),
+    ],
+    ids=["interrupted while waiting", "interrupted elsewhere", "killed after a fork"],
+)
+def test_the_child_ends_with_an_owner_that_does_not_exit_normally(programs, program, number):
+    owner = programs.start(program)
+    compilers = programs.compilers()
+    owner.send_signal(number)
+    await_end(compilers)
+    assert not list(programs.folder.glob("cache/*/tiny-*.compiled"))
+
+
+def test_a_program_that_survives_ctrl_c_resumes_and_shows_progress(programs):
+    terminal, its_end = pty.openpty()
+    program = "import signal; signal.signal(signal.SIGINT, lambda *_: None); await_kernels('tiny')"
+    owner = programs.start(program, stderr=its_end)
+    os.close(its_end)
+    compilers, shown = programs.compilers(), b""
+    while b"s left" not in shown:
+        shown += os.read(terminal, 4096)
+    os.killpg(owner.pid, signal.SIGINT)
+    await_end(compilers)
+    programs.let_finish()
+    with suppress(OSError):  # the end of a terminal's output
+        while os.read(terminal, 4096):
+            pass
+    os.close(terminal)
+    assert owner.wait() == 0
+    assert (len(programs.lines("children")), programs.lines("compiled")) == (2, ["shared", "last"])
+
+
+def test_a_failed_child_is_reported_once_and_kernels_compile_on_demand(programs):
+    program = "await_kernels('broken'); import tiny_steps; print(poll_kernels('broken'), tiny_steps.last(1))"
+    output, errors = programs.run(program)
+    (log,) = programs.folder.glob("cache/*/broken-*.log")
+    assert output == "True 3\n"
+    assert errors.count(f"ended with status 1 (see {log})") == 1
+    assert "ZeroDivisionError" in log.read_text()
+
+
+def test_an_unwritable_cache_falls_back_to_the_users_and_then_to_none(programs):
+    programs.let_finish()
+    (programs.folder / "file").touch()  # unlike permissions, this stops the superuser too
+    program = "await_kernels('tiny'); import tiny_steps; print(tiny_steps.last(1), is_marked('tiny'))"
+    home = {"NUMBA_CACHE_DIR": "file", "HOME": str(programs.folder / "home"), "XDG_CACHE_HOME": ""}
+    assert programs.run(program, **home)[0] == "3 True\n"
+    assert programs.lines("compiled") == ["shared", "last"]
+    output, errors = programs.run(program, **home | {"HOME": str(programs.folder / "file")})
+    assert output == "3 False\n"
+    assert "set NUMBA_CACHE_DIR" in errors
+
+
+def test_an_embedding_program_is_not_mistaken_for_python(monkeypatch, tmp_path):
+    monkeypatch.setattr(sys, "executable", "/bin/sh")
+    assert compilation._interpreter().startswith(f"{sys.exec_prefix}/bin/python")
+    monkeypatch.setattr(sys, "executable", None)
+    monkeypatch.setattr(sys, "exec_prefix", str(tmp_path))
+    monkeypatch.setattr(compilation, "writable_folder", lambda: tmp_path)
+    failed = compilation.Compilation("tiny")
+    assert failed.poll()
+    assert "no Python interpreter" in failed.error
+
+
+def test_an_unknown_mode_is_rejected(monkeypatch):
+    monkeypatch.setenv("TOCSIN_COMPILE", "later")
+    with pytest.raises(TocsinError, match="TOCSIN_COMPILE must be background or inline, not 'later'"):
+        compilation.poll_kernels("block")
+
+
+@pytest.mark.skipif("+avx2" not in portable.get_host_cpu_features(), reason="needs an x86-64 processor with AVX2")
+def test_portable_kernels_are_found_on_another_processor(programs):
+    program = "import tiny_steps; print(tiny_steps.last(1))"
+    other = "import llvmlite.binding as llvm; llvm.get_host_cpu_name = lambda: 'haswell'; "
+    assert programs.run(program, TOCSIN_PORTABLE="1")[0] == programs.run(other + program, TOCSIN_PORTABLE="1")[0]
+    assert programs.lines("compiled") == ["last"]
+
+
+def test_a_processor_without_avx2_ignores_the_portable_setting(monkeypatch):
+    monkeypatch.setenv("TOCSIN_PORTABLE", "1")
+    monkeypatch.setattr(portable, "get_host_cpu_features", lambda: "+sse3,-avx2")
+    before = dict(os.environ)
+    portable.select_target()
+    assert os.environ == before
