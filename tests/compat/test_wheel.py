@@ -32,7 +32,7 @@ def write_user_modules(folder, *more):
 def test_the_wheel_holds_every_source_and_data_file(environment):
     (installed,) = environment.glob("lib/*/site-packages/tocsin")
     files = [file for package in PACKAGES for file in (ROOT / package).rglob("*") if file.is_file()]
-    wanted = [file.relative_to(ROOT) for file in files if file.suffix != ".md" and file.parent.name != "__pycache__"]
+    wanted = [file.relative_to(ROOT) for file in files if file.suffix != ".md" and "__pycache__" not in file.parts]
     assert [file for file in [*wanted, "py.typed"] if not (installed / file).is_file()] == []
 
 
