@@ -52,7 +52,7 @@ def blocks(page: Path, *languages: str) -> Iterator[str]:
 
 def lines(page: Path) -> Iterator[str]:
     for block in blocks(page, "", "sh", "bash", "console"):
-        yield from block.splitlines()
+        yield from block.replace("\\\n", "").splitlines()
 
 
 def commands(text: str) -> Iterator[list[str]]:
