@@ -104,6 +104,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "slow: starts a JVM or takes long; 'make test-fast' omits it")
     config.addinivalue_line("markers", "exhaustive: repeats what other tests cover; 'make test' omits it")
     config.addinivalue_line("markers", "every_engine: a contract test that 'make test' runs on all of its engines")
+    gc.set_threshold(50_000)  # at the default of 700 allocations, collecting takes a tenth of the time
     # Shells start background commands with SIGINT ignored, and the processes that tests interrupt would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -29,8 +29,8 @@ def _hits(rows: list[tuple[int, int, list[int]]], words: int) -> Hits:
     hits = Hits(np.zeros(n, np.int32), np.zeros(n, np.int64), np.zeros(n, np.int64), np.zeros((n, words), np.uint64))
     for i, (ordinal, score, events) in enumerate(rows):
         hits.ref[i], hits.score[i] = ordinal, score
-        for event in events:
-            hits.mask[i, event >> 6] |= np.uint64(1) << np.uint64(event & 63)
+        mask = sum(1 << int(event) for event in set(events))
+        hits.mask[i] = np.frombuffer(mask.to_bytes(8 * words, "little"), "<u8")
     return hits
 
 
