@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import gzip
 import io
 import json
@@ -137,13 +138,14 @@ def test_an_array_on_one_long_line_is_read_in_fragments(monkeypatch, size):
         ('{"n": 1}\n{"a": "', "x", '"}\n{"n": 2}', "line 2: the line has more than the 1,048,576 bytes"),
         ('{"n": 1}\r', "x", '\r{"n": 2}', "line 2: the line has more than"),
         ('[{"n": 1}, {"a": "', "x", '"}, {"n": 2}]', "item 2 (line 1): the item has more than"),
+        ('[\n{"n": 1},\n{\n"a": "', "x", '"\n},\n{"n": 2}]', "item 2 (line 3): the item has more than"),
         ('{"n": 1}\n#', "x", '{"n": 3}\n{"n": 2}', "line 2: JSON has no comments"),
         ('{\n"a": "', "x", '"}', "does not end within limits.record_bytes"),
         ("a,b\n1,2\n3,", "x", "\n", "line 3 has more than the 1,048,576 bytes"),
         ('a,b\n1,2\n3,"', "x" * 1000 + '\n","', '"', "its row exceeds limits.record_bytes"),
         ("<rss>", "x", "</rss>", "has more than 4 MiB"),
     ],
-    ids=range(8),
+    ids=range(9),
 )
 def test_no_reader_holds_input_beyond_the_limit(monkeypatch, start, filler, end, outcome):
     monkeypatch.setattr(text_files, "MAX_DOCUMENT_BYTES", 4 * 2**20)
@@ -167,9 +169,15 @@ def test_no_reader_holds_input_beyond_the_limit(monkeypatch, start, filler, end,
 def test_a_huge_row_group_of_parquet_is_not_read():
     file = io.BytesIO()
     pq.write_table(pa.table({"a": ["x", "x" * 40 * 2**20, "y"]}), file, row_group_size=1)
-    events, (error,) = read(file.getvalue())
-    assert events == [{"a": "x"}, {"a": "y"}]
-    assert error.startswith("row 2: the row or its row group's average row has more than")
+    records = iter(RecordReader(file.seek(0) or file, Limits(record_bytes=1000)))
+    assert next(records).value == b'{"a":"x"}'
+    with pytest.raises(TocsinError, match="one of the rows 2 to 2 of stdin has more than the 1,000 bytes"):
+        next(records)
+
+
+def test_a_long_cell_does_not_hide_the_separator():
+    csv.field_size_limit(1000)
+    assert read(f"a;b\n1;{'x' * 200_000}\n2;y\n") == ([{"a": 1, "b": "x" * 200_000}, {"a": 2, "b": "y"}], [])
 
 
 def test_check_stops_reading_an_endless_filter_and_never_fails_with_the_code_for_no_match(monkeypatch):
@@ -227,6 +235,7 @@ def test_a_bad_record_is_named_with_its_cause(data, count, message):
         (b"PAR1nonsense", "as Parquet"),
         ('[{"a": 1},', "the array at line 1 is not closed"),
         ('{"data": [\n' + '  {"a": 1},\n' * 100_000, "does not end within limits.record_bytes"),
+        ('[{"a":' + "[" * 3_000_000, "the item at line 1 does not end within limits.record_bytes"),
         ("1,2\n3,4\n", "line 1 has values instead of column names"),
         ("a,a\n1,2\n", "the column 'a' twice"),
         ("a,b;c\n1,2;3\n", "could separate the columns"),

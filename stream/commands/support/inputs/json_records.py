@@ -109,7 +109,7 @@ class JsonRecords:
         """Yield the elements of the array that opens in this line, each as soon as it is complete."""
         stack: list[bytes] = []
         pieces: list[bytes] = []
-        size, begins = 0, first.number
+        size, begins, is_rejected = 0, first.number, False
         open_string = b""  # restores the state of a string that the end of a fragment has cut
         for line in chain([first], self._lines):
             number, text, is_cut = line.number, open_string + line.text, isinstance(line, Fragment)
@@ -126,7 +126,7 @@ class JsonRecords:
                 elif not stack or (token[0] == b"," and len(stack) == 1):
                     if size <= self._limit and (value := b"".join([*pieces, text[start : token.start()]]).strip()):
                         yield self._item(begins, value)
-                    pieces, size, begins, start = [], 0, number, token.end()
+                    pieces, size, begins, start, is_rejected = [], 0, number, token.end(), False
                 if not stack:
                     if text[start:].strip():
                         self._unread.append(type(line)(number, text[start:]))
@@ -134,9 +134,9 @@ class JsonRecords:
             if size <= self._limit and (size or text[start:].strip()):
                 pieces.append(text[start:])
                 size += len(pieces[-1])
-                if size > self._limit and is_cut:  # the rest of the item is scanned, but not kept
+                if is_rejected := size > self._limit and is_cut:  # the rest of the item is scanned, but not kept
                     yield self._item(begins, b"", oversized("the item", self._limit))
-            if size > self._limit and not is_cut:
+            if (size > self._limit and not is_rejected) or len(stack) > self._limit:
                 raise _broken_array(f"the item at line {begins} does not end within limits.record_bytes")
         raise _broken_array(f"the array at line {first.number} is not closed")
 

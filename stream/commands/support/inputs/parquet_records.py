@@ -8,7 +8,6 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
-from itertools import repeat
 from typing import Any
 
 import msgspec
@@ -19,10 +18,14 @@ import pyarrow.parquet as pq
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.inputs.source import Record, Source, oversized
 
-BATCH_ROWS, BATCH_BYTES = 1024, 16 * 2**20
+BATCH_ROWS = 32
+"""Few, because a small row group can repeat a huge value of its dictionary in every row."""
+
+GROUP_BYTES = 32 * 2**20
+"""A row group may exceed the sum of its rows' limits by this much."""
 
 EXPANSION = 16
-"""A row takes at most this many times the size of its JSON in Parquet or Arrow, where a digit can be a long number."""
+"""A row takes at most this many times the size of its JSON in Parquet, where a digit can be a long number."""
 
 _encode = msgspec.json.Encoder(decimal_format="number", enc_hook=str).encode
 
@@ -38,28 +41,25 @@ def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record
         try:
             table = pq.ParquetFile(file, coerce_int96_timestamp_unit="us")
             kind, total = pa.struct(table.schema_arrow), table.metadata.num_rows
-            for row in _rows(table, EXPANSION * limit + BATCH_BYTES):
+            for row in _rows(table, source.name, limit):
                 number += 1
                 source.position = size * number // total
-                if row is None:
-                    yield Record(f"row {number}", b"", oversized("the row or its row group's average row", limit))
-                else:
-                    yield Record(f"row {number}", _encode(_plain(row, kind)))
+                yield Record(f"row {number}", _encode(_plain(row, kind)))
         except (pa.ArrowException, OSError, OverflowError, ValueError) as error:
             raise TocsinError(f"cannot read {source.name} as Parquet: {error}; export the file again") from None
 
 
-def _rows(table: pq.ParquetFile, longest: int) -> Iterator[dict[str, Any] | None]:
-    """Yield each row. The rows of a group that has more than ``longest`` bytes per row are not read, and are None."""
+def _rows(table: pq.ParquetFile, name: str, limit: int) -> Iterator[dict[str, Any]]:
+    """Yield each row, and raise `TocsinError` before a row group that must have a row far above the limit."""
+    first = 1
     for number in range(table.num_row_groups):
         group = table.metadata.row_group(number)
-        row_bytes = 1 + group.total_byte_size // max(1, group.num_rows)
-        if row_bytes > longest:
-            yield from repeat(None, group.num_rows)
-            continue
-        count = max(1, min(BATCH_ROWS, BATCH_BYTES // row_bytes))
-        for batch in table.iter_batches(count, [number], use_threads=False):
+        if group.total_byte_size > group.num_rows * EXPANSION * limit + GROUP_BYTES:
+            problem = oversized(f"one of the rows {first} to {first + group.num_rows - 1} of {name}", limit)
+            raise TocsinError(f"{problem}, so their row group and the rest were not read; remove that row")
+        for batch in table.iter_batches(BATCH_ROWS, [number], use_threads=False):
             yield from batch.to_pylist()
+        first += group.num_rows
 
 
 def _plain(value: Any, kind: pa.DataType) -> Any:

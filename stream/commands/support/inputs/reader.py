@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import json
 import re
 from collections.abc import Callable, Collection, Iterator
@@ -111,7 +112,9 @@ class RecordReader:
                 break
         else:
             has_ended = True
-        separator = None if self._source.suffix in _JSON_SUFFIXES else find_separator(list(decode_lines(sample)))
+        csv.field_size_limit(max(self._limit, csv.field_size_limit()))
+        texts = list(decode_lines(line for line in sample if len(line.text) <= self._limit))
+        separator = None if self._source.suffix in _JSON_SUFFIXES else find_separator(texts)
         if not is_csv and (separator is None or sum(bool(line.text.strip()) for line in sample) < 2):
             return iter(JsonRecords(chain(sample, lines), self._limit))
         self._select("a CSV file", "row")
