@@ -137,7 +137,9 @@ class Catalog:
             return decode_subscription(key.decode(), entry.record, NO_LIMITS)
         settings = self._connection.settings
         registry = tuple(sorted(resolve_table("registry", settings.registry).items()))
-        decode = subscription_decoder(Decoding(settings.subscriptions.format, None, registry, NO_LIMITS))
+        decode = subscription_decoder(
+            Decoding(settings.subscriptions.format, None, registry, NO_LIMITS).of_topic(self._source)
+        )
         where = self._source, entry.partition, entry.offset, entry.offset + 1
         with explained_errors(settings, [self._source]):
             records = [record for batch in read_range(clients.reader(settings), *where) for record in batch]

@@ -64,15 +64,18 @@ class RegistryClient:
 
     def get_schema(self, schema_id: int, *, fmt: str | None = None) -> Any:
         """Return the schema registered under an id."""
-        if self._subject is not None:
-            try:
-                return self._request(lambda: self._client.get_schema(schema_id, self._subject, fmt=fmt))
-            except Exception as error:
-                # Producers can name their subjects differently, and the job may have no rights on this one.
-                if not (is_not_found(error) or _is_denial(error)):
-                    raise
-                self._failure = None
-        return self._request(lambda: self._client.get_schema(schema_id, fmt=fmt))
+
+        def find() -> Any:
+            if self._subject is not None:
+                try:
+                    return self._client.get_schema(schema_id, self._subject, fmt=fmt)
+                except Exception as error:
+                    # Producers can name their subjects differently, and the job may have no rights on this one.
+                    if not (is_not_found(error) or _is_denial(error)):
+                        raise
+            return self._client.get_schema(schema_id, fmt=fmt)
+
+        return self._request(find)
 
     def get_schema_by_guid(self, guid: str, *, fmt: str | None = None) -> Any:
         """Return the schema registered under a GUID."""
