@@ -122,7 +122,8 @@ class TaskCommits:
                 self._output.committed[outcome.slot] = outcome.offset
                 progress.failures[outcome.slot] = 0
             if outcome.error is not None:
-                if outcome.error[0] in FENCED:
+                code, _, seconds = outcome.error
+                if code in FENCED and seconds < self._settings.job.transaction_timeout_ms / 1000:
                     progress.head_starts[outcome.slot] = HEAD_START_PASSES * (time.monotonic() - progress.pass_began)
                 progress.failures[outcome.slot] += 1
                 self._recover(outcome.slot, *outcome.error, is_last=progress.failures[outcome.slot] == ATTEMPTS)
