@@ -20,8 +20,8 @@ from tocsin.index.storage.directory import AnyPath, IndexDirectory
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-CONNECT_BYTES = 100 * 2**20
-"""The largest copy that travels inside a query of Spark Connect, whose messages are limited to 128 MiB."""
+CONNECT_BYTES = 32 * 2**20
+"""The largest copy that travels inside a query of Spark Connect, which has 128 MiB for all its copies."""
 
 OPEN_INDEXES = 4
 """The number of copies, and of directories, that a worker keeps open between tasks."""
