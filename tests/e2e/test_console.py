@@ -4,13 +4,20 @@ from __future__ import annotations
 
 import json
 import re
+import socket
 from contextlib import closing
 
+import msgspec
 import pytest
+from msgspec.structs import replace
 from playwright.sync_api import expect
 
 from tests.support.browser import chromium, needs_browser
+from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import PATIENCE, TOKEN, served
+from tocsin.stream.client.client import Client
+from tocsin.stream.client.sender import Sender
+from tocsin.stream.kafka.dead_letter_record import Origin
 
 pytestmark = needs_browser
 expect.set_options(timeout=PATIENCE * 1000)
@@ -43,6 +50,29 @@ def page(browser):
         page.on("dialog", lambda dialog: dialog.accept() if dialog.type == "confirm" else problems.append(dialog))
         yield page
     assert problems == []
+
+
+def tab_to(page, target):
+    """Press Tab until the target has the focus."""
+    for _ in range(60):
+        if target.evaluate("node => node === document.activeElement"):
+            return
+        page.keyboard.press("Tab")
+    pytest.fail(f"Tab does not reach {target}")
+
+
+def press(page, name, key="Enter"):
+    """Reach a button and press it, by keyboard."""
+    button = page.get_by_role("button", name=name, exact=True)
+    tab_to(page, button)
+    page.keyboard.press(key)
+    return button
+
+
+def type_into(page, selector, text):
+    tab_to(page, page.locator(selector))
+    page.keyboard.press("ControlOrMeta+A")
+    page.keyboard.insert_text(text)
 
 
 def test_the_editor_marks_errors_and_previews_the_filter(page, api):
@@ -87,6 +117,67 @@ def test_a_subscription_is_saved_notified_explained_and_deleted_with_all_text_sh
     expect(entry).to_have_count(0)
 
 
+def test_a_new_user_gets_a_notification_and_deletes_the_subscription_by_keyboard_alone(page, api):
+    """The id is one that browsers remove from a path, and the number is one that JavaScript would round."""
+    page.goto(api.url)
+    type_into(page, "#filter", "order = 9007199254740993")
+    type_into(page, "#id", "..")
+    subscribe = press(page, "Subscribe")
+    expect(page.locator("#saved")).to_have_text("The job has accepted ...")
+    expect(subscribe.or_(page.get_by_role("button", name="Update"))).to_be_focused()
+
+    outcome = page.locator("#event-outcome")
+    type_into(page, "#event", '{"order": ')
+    press(page, "Publish")
+    expect(outcome).to_contain_text("not valid JSON")
+    type_into(page, "#event", '{"order": 1}')
+    type_into(page, "#event-subscription", "..")
+    page.keyboard.press("Enter")
+    expect(outcome).to_contain_text("No subscription matches")
+    expect(page.locator("#event-explanation")).to_contain_text("event has 1")
+    type_into(page, "#event", '{"order": 9007199254740993}')
+    press(page, "Test")
+    expect(outcome).to_have_text("Publishing this event would notify 1 subscription.")
+    expect(page.locator("#event-explanation .truth")).to_have_text("✓")
+
+    rows = page.locator("#notifications tr")
+    expect(page.locator("#live-state")).to_contain_text("live")
+    for count, key in enumerate(("first", "second & last"), 1):
+        type_into(page, "#event-key", key)
+        press(page, "Publish")
+        expect(rows).to_have_count(count)
+        expect(rows.first).to_contain_text(key)
+
+    tab_to(page, rows.first)
+    api("POST", "/api/events", {"order": 9007199254740993})
+    expect(page.locator("#live-state")).to_have_text("paused, with new ones waiting")
+    page.keyboard.press("ArrowDown")
+    page.keyboard.press("Enter")
+    expect(page.locator("#notifications [aria-current]")).to_contain_text("first")
+    expect(page.locator("#explanation .truth")).to_have_text("✓")
+    page.keyboard.press("Tab")
+    expect(page.locator("#explanation")).to_be_focused()
+    page.keyboard.press("Shift+Tab")
+    expect(rows.last).to_be_focused()
+    page.keyboard.press("Escape")
+    expect(page.get_by_role("button", name="Pause")).to_be_focused()
+    expect(rows).to_have_count(3)
+
+    entry = page.locator("#subscriptions li")
+    press(page, "Watch ..")
+    expect(page.locator("#live-subscription")).to_be_focused()
+    press(page, "Edit ..")
+    expect(page.locator("#filter")).to_be_focused()
+    tab_to(page, entry.get_by_text("Delete"))
+    api("POST", "/api/events", {"order": 9007199254740993})
+    expect(entry).to_contain_text("4 matches")
+    expect(entry.get_by_text("Delete")).to_be_focused()
+    page.keyboard.press("Space")
+    expect(entry).to_have_count(0)
+    page.keyboard.press("Tab")
+    expect(page.get_by_role("button", name="Refresh")).to_be_focused()
+
+
 def test_the_list_is_paged_and_searched_and_an_update_keeps_the_fields_that_are_not_shown(page, api, live):
     job, client = live
     hidden = {"not_after": "2099-01-01T00:00:00Z", "labels": {"note": "a, b=c"}}
@@ -95,8 +186,10 @@ def test_the_list_is_paged_and_searched_and_an_update_keeps_the_fields_that_are_
     page.goto(api.url)
     ids = page.locator("#subscriptions strong")
     expect(ids).to_have_count(25)
-    page.click("#next")
+    next_ = press(page, "Next")
     expect(ids).to_have_text(["s25", "s26", "s27", "s28", "s29"])
+    expect(next_).to_be_disabled()
+    expect(next_).to_be_focused()
     for search, found in (("s28", ["s28", "s29"]), ("note=a, b=c", ["s27"])):
         page.fill("#query", search)
         page.press("#query", "Enter")
@@ -107,6 +200,71 @@ def test_the_list_is_paged_and_searched_and_an_update_keeps_the_fields_that_are_
     page.get_by_role("button", name="Update").click()
     expect(page.locator("#subscriptions code")).to_have_text("n = 270")
     assert hidden.items() <= api("GET", "/api/subscriptions/s27").body.items()
+
+
+def test_the_pages_fit_a_phone(page, api):
+    long = "a" * 200
+    assert api("PUT", f"/api/subscriptions/{long}?timeout=120", {"filter": f"{long} = 1"}).status == 200
+    page.set_viewport_size({"width": 375, "height": 700})
+    for path, content in (("/docs", "#types .card"), ("/", "#subscriptions li")):
+        page.goto(api.url + path)
+        page.wait_for_selector(content)
+        assert page.evaluate("document.documentElement.scrollWidth") == 375
+    controls = page.locator("main :is(input, select, textarea, button):visible")
+    for kind, box in controls.evaluate_all("all => all.map(one => [one.type, one.getBoundingClientRect().toJSON()])"):
+        assert box["right"] <= 375
+        assert box["width"] >= (250 if kind == "search" else 24)
+
+
+def test_an_event_that_is_tested_on_an_empty_system_points_to_the_first_step(page, broker, tmp_path):
+    with served(settings_of_its_own(broker, f"job.index_dir={tmp_path}")) as api:
+        api("POST", "/api/events", {"a": 1})  # creates the topics
+        page.goto(api.url)
+        page.fill("#event", '{"a": 1}')
+        page.click("#test")
+        expect(page.locator("#event-outcome")).to_contain_text("There are no subscriptions yet")
+
+
+def test_the_dead_letter_tile_counts_the_list_and_not_the_rejections_since_the_start(page, broker):
+    settings = settings_of_its_own(broker)
+    with Client(settings=settings) as client, served(settings) as api:
+        page.goto(api.url)
+        for added, tile, listed in ((9, "9", 9), (42, "50+", 50)):
+            with Sender(settings, settings.topics.dead_letters, client.connection) as sender:
+                for offset in range(added):
+                    origin = Origin("event.json", "not JSON", settings.topics.events, 0, offset)
+                    headers = [(name, str(value)) for name, value in msgspec.to_builtins(origin).items()]
+                    sender.send(None, b"{", headers=headers)
+            press(page, "Refresh")
+            expect(page.locator("#letter-count")).to_have_text(tile)
+            expect(page.locator("#letters li")).to_have_count(listed)
+
+
+def test_a_running_job_is_not_shown_as_matching_while_the_brokers_are_unreachable(page, live):
+    settings = live[0].settings
+    with socket.socket() as no_broker:
+        no_broker.bind(("127.0.0.1", 0))
+        kafka = replace(settings.kafka, bootstrap_servers=f"127.0.0.1:{no_broker.getsockname()[1]}")
+        with served(replace(settings, kafka=kafka)) as api:
+            page.goto(api.url)
+            expect(page.locator("#trouble")).to_contain_text(kafka.bootstrap_servers)
+            expect(page.locator("#state")).to_have_class("pill bad")
+            expect(page.locator("#state")).not_to_have_text("matching")
+            expect(page.locator("#live-error")).to_contain_text(kafka.bootstrap_servers)
+            expect(page.locator("#live-state")).to_have_text("reconnecting")
+
+
+def test_the_api_page_describes_every_route_and_type_without_a_token(page, broker):
+    with served(settings_of_its_own(broker), token=TOKEN) as api:
+        document = api("GET", "/openapi.json").body
+        page.goto(f"{api.url}/docs")
+        routes = [method.upper() + path for path, methods in document["paths"].items() for method in methods]
+        expect(page.locator("#routes h3")).to_have_text(routes)
+    expect(page.locator("#types h3")).to_have_count(len(document["components"]["schemas"]))
+    expect(page.locator("#list_subscriptions")).to_contain_text("integer (at least 1, at most 1000), default 100")
+    expect(page.locator("#GroupStatus dd").last).to_contain_text("The number of retained offsets")
+    page.locator("#publish_event").get_by_role("link", name="Receipt").click()
+    expect(page.locator(":target dt")).to_have_text(["topic", "partition", "offset"])
 
 
 def test_the_console_asks_for_the_token_and_then_charts_the_status(page, live):

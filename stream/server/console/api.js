@@ -3,11 +3,19 @@
 import { byId, setNotice } from "./dom.js";
 
 const TOKEN = "tocsin-token";
+const NO_RESPONSE = "The server does not respond; check that tocsin serve is running.";
 let signingIn = null;
 
-export const subscriptionPath = (id) => `subscriptions/${encodeURIComponent(id)}`;
+// The id is not part of the path, because browsers resolve the segments "." and ".." even if they are encoded.
+export const subscriptionPath = (id) => `subscription?id=${encodeURIComponent(id)}`;
 
-/** Return the decoded response. A failure throws an error with the fields of the server's error body. */
+// A new job can take longer than the default timeout for its first micro-batch.
+export const changePath = (id) => `${subscriptionPath(id)}&timeout=120`;
+
+/**
+ * Return the decoded response. A body that is a string is sent as it is, and any other as JSON.
+ * A failure throws an error with the fields of the server's error body.
+ */
 export async function request(method, path, body, signal) {
   const response = await send(method, path, body, signal);
   return response.status === 204 ? null : response.json();
@@ -17,8 +25,9 @@ export async function request(method, path, body, signal) {
 export async function* serverEvents(path, signal) {
   const response = await send("GET", path, undefined, signal);
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  const read = () => reader.read().catch(() => Promise.reject(new Error(NO_RESPONSE)));
   let rest = "";
-  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+  for (let chunk = await read(); !chunk.done; chunk = await read()) {
     const messages = (rest + chunk.value).split("\n\n");
     rest = messages.pop();
     for (const message of messages) {
@@ -29,11 +38,12 @@ export async function* serverEvents(path, signal) {
 }
 
 async function send(method, path, body, signal) {
+  const text = typeof body === "string" ? body : JSON.stringify(body);
   for (;;) {
     const token = sessionStorage.getItem(TOKEN);
     const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
-    const response = await fetch(`api/${path}`, { method, headers, body: JSON.stringify(body), signal }).catch((error) => {
-      throw signal?.aborted ? error : new Error("The server does not respond; check that tocsin serve is running.");
+    const response = await fetch(`api/${path}`, { method, headers, body: text, signal }).catch((error) => {
+      throw signal?.aborted ? error : new Error(NO_RESPONSE);
     });
     if (response.ok) return response;
     if (response.status !== 401) {

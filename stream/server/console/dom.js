@@ -18,14 +18,69 @@ export function fill(node, ...children) {
   }
 }
 
-export function linkButton(text, action) {
-  return Object.assign(element("button.link", text), { type: "button", onclick: action });
+export function linkButton(text, label, action) {
+  return Object.assign(element("button.link", text), { type: "button", ariaLabel: label, onclick: action });
+}
+
+/** Change a node's text only if it differs, because every change is read aloud and clears the selection. */
+export function setText(node, text) {
+  if (node.textContent !== text) node.textContent = text;
 }
 
 /** Show a message in a notice, or hide the notice if there is none. */
 export function setNotice(node, message) {
-  node.textContent = message ?? "";
+  setText(node, message ?? "");
   node.hidden = !message;
+}
+
+/** Show the progress or the result of an action. The tone is "good", "warn", "bad" or empty. */
+export function setOutcome(node, tone, message) {
+  node.className = `notice ${tone}`;
+  setNotice(node, message);
+}
+
+/** Mark a button as unusable. The `disabled` attribute would take the keyboard's focus away from it. */
+export function setDisabled(button, disabled) {
+  button.ariaDisabled = String(disabled);
+}
+
+export const isDisabled = (button) => button.ariaDisabled === "true";
+
+/** Run an action unless its button is disabled, and disable the button meanwhile. */
+export async function runOnce(button, action) {
+  if (isDisabled(button)) return;
+  setDisabled(button, true);
+  await action().finally(() => setDisabled(button, false));
+}
+
+/**
+ * Show one entry per item. An entry whose key is unchanged stays in place, so it keeps the focus and the selection.
+ * If the focused entry is replaced, the focus moves to the element around the list.
+ */
+export function updateList(list, items, keyOf, render) {
+  const hadFocus = list.contains(document.activeElement);
+  const shown = new Map([...list.children].map((node) => [node.dataset.key, node]));
+  const nodes = items.map((item) => {
+    const key = keyOf(item);
+    const node = shown.get(key) ?? render(item);
+    shown.delete(key);
+    node.dataset.key = key;
+    return node;
+  });
+  for (const node of [...list.children]) {
+    if (!nodes.includes(node)) node.remove();
+  }
+  for (const [at, node] of nodes.entries()) {
+    if (list.children[at] !== node) list.insertBefore(node, list.children[at] ?? null);
+  }
+  if (hadFocus && !list.contains(document.activeElement)) list.parentElement.focus();
+}
+
+/** Call `search` with the text of a search box when it is submitted, left or emptied. */
+export function onSearch(input, search) {
+  input.form.onsubmit = (event) => event.preventDefault();
+  input.onchange = () => search(input.value);
+  input.oninput = () => input.value === "" && search("");
 }
 
 export function definitions(pairs) {
@@ -40,6 +95,8 @@ export function attributeList(attributes) {
 export function formatNumber(number, digits = 0) {
   return number == null ? "–" : number.toLocaleString("en-US", { maximumFractionDigits: digits });
 }
+
+export const formatCount = (count, one, many) => `${formatNumber(count)} ${count === 1 ? one : many}`;
 
 export const formatShare = (share) => `${(share * 100).toFixed(1)}%`;
 

@@ -1,7 +1,7 @@
 // The filter editor: highlighting, inline errors, the preview, and subscribing.
 
-import { request, subscriptionPath } from "./api.js";
-import { byId, element, fill, latestOnly, setNotice, sleep } from "./dom.js";
+import { changePath, request, subscriptionPath } from "./api.js";
+import { byId, element, fill, latestOnly, runOnce, setNotice, setOutcome, sleep } from "./dom.js";
 import { highlight } from "./highlight.js";
 import { renderPreview } from "./preview.js";
 
@@ -15,12 +15,9 @@ export function startEditor(onSaved) {
   filter.onscroll = () => (byId("highlight").scrollTop = filter.scrollTop);
   byId("id").oninput = labelButton;
   byId("clear").onclick = () => edit(null);
-  byId("editor").onsubmit = async (event) => {
+  byId("editor").onsubmit = (event) => {
     event.preventDefault();
-    byId("save").disabled = true;
-    await save().catch((error) => showOutcome("bad", error.message));
-    byId("save").disabled = false;
-    onSaved();
+    runOnce(byId("save"), () => save().then(onSaved, (error) => showOutcome("bad", error.message)));
   };
   refresh();
 }
@@ -106,7 +103,7 @@ async function save() {
   const record = { ...kept, ...condition(), priority: Number(byId("priority").value), labels: readLabels() };
   if (!isUpdate() && (await mayExist(id)) && !confirm(`Replace the existing subscription ${id}?`)) return;
   showOutcome("", "Waiting for the job to accept it…");
-  await request("PUT", subscriptionPath(id), record);
+  await request("PUT", changePath(id), record);
   loaded = { id, ...record };
   labelButton();
   showOutcome("good", `The job has accepted ${id}.`);
@@ -116,10 +113,7 @@ function mayExist(id) {
   return request("GET", subscriptionPath(id)).then(() => true, (error) => error.status !== 404);
 }
 
-function showOutcome(tone, message) {
-  byId("saved").className = `notice ${tone}`;
-  setNotice(byId("saved"), message);
-}
+const showOutcome = (tone, message) => setOutcome(byId("saved"), tone, message);
 
 function formatLabels(labels) {
   return Object.entries(labels).map((pair) => pair.join("=").replace(/[\r\n]/g, " ")).join(", ");

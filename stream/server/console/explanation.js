@@ -1,23 +1,34 @@
-// Renders why a subscription matches an event, as a tree.
+// Shows why a subscription matches an event, as a tree.
 
-import { attributeList, element, formatNumber } from "./dom.js";
+import { request } from "./api.js";
+import { attributeList, element, fill, formatNumber } from "./dom.js";
 import { filterCode } from "./highlight.js";
 
 const SHOWN_NODES = 300;
 const SHOWN_VALUES = 5;
 
-/** `notified` is the score of the notification, which differs if the subscription has changed since. */
-export function renderExplanation({ explanation, attributes }, notified) {
-  const { subscription, matches, score, priority, nodes } = explanation;
+/** Fill a panel with the response to an explain request. `notified` is the score of the notification, if any. */
+export async function showExplanation(panel, body, signal, notified) {
+  fill(panel, element("p.muted", "Reading the event…"));
+  try {
+    fill(panel, renderExplanation(await request("POST", "explain", body, signal), notified));
+  } catch (error) {
+    if (!signal.aborted) fill(panel, element("p.notice.bad", error.message));
+  }
+}
+
+function renderExplanation({ explanation, attributes }, notified = explanation.score) {
+  const { subscription, matches, score, priority, in_time, nodes } = explanation;
   const verdict = matches ? element("span.pill.good", `score ${formatNumber(score, 3)}`) : element("span.pill.bad", "no match");
   return [
     element(
       "p.row",
       element("strong", subscription),
       verdict,
-      priority !== 0 && element("span.muted", `including a priority of ${formatNumber(priority, 3)}`),
+      matches && priority !== 0 && element("span.muted", `including a priority of ${formatNumber(priority, 3)}`),
     ),
     score !== notified && element("p.notice.warn", "The subscription has changed since. This explains its current version."),
+    in_time === false && element("p.notice.warn", "The event's time is outside the subscription's validity period."),
     tree(nodes.slice(0, SHOWN_NODES)),
     nodes.length > SHOWN_NODES && element("p.muted", `and ${formatNumber(nodes.length - SHOWN_NODES)} more nodes`),
     element("details", element("summary.muted", "Event"), attributeList(attributes)),

@@ -1,33 +1,48 @@
-// Starts the console's panels, and reloads the lists when the job's status shows that they have changed.
+// Starts the console's panels, and keeps the lists up to date.
 
-import { loadDeadLetters, startDeadLetters } from "./dead_letters.js";
+import { loadDeadLetters, showRejected, startDeadLetters } from "./dead_letters.js";
+import { sleep } from "./dom.js";
 import { showTop, startEditor } from "./editor.js";
-import { startNotifications } from "./notifications.js";
-import { countDeadLetters, watchStatus } from "./status.js";
+import { startEventForm } from "./event_form.js";
+import { resume, startNotifications } from "./notifications.js";
+import { watchStatus } from "./status.js";
 import { loadSubscriptions, startSubscriptions } from "./subscriptions.js";
 
-const RELOAD_MS = 10_000;
+const RELOAD_SECONDS = 5; // the job writes the match counts this often
+const MAX_LETTERS_AGE_MS = 30_000;
+const PAUSE_PER_WORK = 3;
+const MAX_EXTRA_SECONDS = 10;
 
-/** Return a function that takes a value and calls `reload` if it has changed, at most once per RELOAD_MS. */
-function onChange(reload) {
-  let shown;
-  let due = 0;
-  return (value) => {
-    if (value === shown || Date.now() < due) return;
-    [shown, due] = [value, Date.now() + RELOAD_MS];
-    reload();
-  };
+let rejected; // the job's dead-letter counter, if its metrics are reachable
+let lettersLoaded = { rejected, time: 0 };
+
+/** Call `reload` for ever, but not in a hidden tab. A slow one is called less often, to spare the server. */
+async function repeat(reload) {
+  for (;;) {
+    const began = performance.now();
+    await reload();
+    const seconds = (performance.now() - began) / 1000;
+    await sleep(RELOAD_SECONDS + Math.min(PAUSE_PER_WORK * seconds, MAX_EXTRA_SECONDS));
+    if (document.hidden) await new Promise((shown) => document.addEventListener("visibilitychange", shown, { once: true }));
+  }
 }
 
-const seeVersion = onChange(loadSubscriptions);
-const seeDeadLetters = onChange(loadDeadLetters);
+/** Each load reads the topic, so it is rare unless the counter shows a change or the last load failed. */
+async function loadNewDeadLetters() {
+  if (rejected === lettersLoaded.rejected && Date.now() < lettersLoaded.time + MAX_LETTERS_AGE_MS) return;
+  const began = { rejected, time: Date.now() };
+  if (await loadDeadLetters()) lettersLoaded = began;
+}
 
 startEditor(loadSubscriptions);
+startEventForm(resume);
 startNotifications();
 startSubscriptions();
 startDeadLetters();
-watchStatus((status) => {
-  showTop(status.top);
-  seeVersion(status.index?.version);
-  seeDeadLetters(countDeadLetters(status));
+repeat(loadSubscriptions);
+repeat(loadNewDeadLetters);
+watchStatus(({ top, rates }) => {
+  rejected = rates && Object.values(rates.dead_letters).reduce((sum, count) => sum + count, 0);
+  showTop(top);
+  showRejected(rejected);
 });

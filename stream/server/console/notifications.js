@@ -1,8 +1,8 @@
 // The live notifications, and the explanation of the selected one.
 
-import { request, serverEvents } from "./api.js";
-import { byId, element, fill, formatNumber, formatTime, latestOnly, sleep } from "./dom.js";
-import { renderExplanation } from "./explanation.js";
+import { serverEvents } from "./api.js";
+import { byId, element, fill, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, sleep } from "./dom.js";
+import { showExplanation } from "./explanation.js";
 
 const PER_SECOND = 5;
 const KEPT_ROWS = 100;
@@ -10,50 +10,96 @@ const RETRY_SECONDS = 3;
 const rows = byId("notifications");
 const nextStream = latestOnly();
 const nextExplanation = latestOnly();
+let followed = "";
+let connection = "connecting";
 let isPaused = false;
+let held = []; // the notifications that arrived while the list had to stand still, oldest first
 
 export function startNotifications() {
-  byId("pause").onclick = () => setPaused(!isPaused);
-  byId("live-form").onsubmit = (event) => event.preventDefault();
-  byId("live-subscription").onchange = ({ target }) => watch(target.value);
-  setPaused(false);
+  byId("pause").onclick = () => (isPaused ? resume() : pause());
+  onSearch(byId("live-subscription"), (id) => id === followed || follow(id));
+  rows.onpointerdown = pause; // otherwise the row moves away before the click ends
+  rows.addEventListener("keydown", moveFocus);
+  rows.addEventListener("focusin", ({ target }) => {
+    setTabStop(target);
+    update();
+  });
+  rows.addEventListener("focusout", () => setTimeout(update));
+  for (const part of [rows, byId("explanation")]) {
+    part.addEventListener("keydown", ({ key }) => {
+      if (key !== "Escape") return;
+      byId("pause").focus();
+      resume();
+    });
+  }
+  follow("");
 }
 
-/** Show only the notifications of one subscription, or all of them if the id is empty. */
+/** Go to the list, and show only the notifications of one subscription. */
 export function watch(id) {
   byId("live-subscription").value = id;
-  byId("live-subscription").scrollIntoView({ block: "nearest" });
-  fill(rows);
-  setPaused(false);
+  byId("live-subscription").focus();
+  follow(id);
 }
 
-function setPaused(paused) {
-  isPaused = paused;
-  byId("pause").textContent = paused ? "Resume" : "Pause";
-  byId("live-state").textContent = paused ? "paused" : "connecting";
+/** Let the list move again, and close the explanation. */
+export function resume() {
+  isPaused = false;
+  nextExplanation();
+  select(null);
+  fill(byId("explanation"), element("p.empty", "Select a notification to see why it matched."));
+  update();
+}
+
+function pause() {
+  isPaused = true;
+  update();
+}
+
+/** Start a new list, for one subscription or, if the id is empty, for all. */
+async function follow(subscription) {
   const signal = nextStream();
-  if (!paused) follow(signal);
-}
-
-async function follow(signal) {
-  const subscription = byId("live-subscription").value;
   const query = new URLSearchParams({ rate: PER_SECOND, ...(subscription && { subscription }) });
+  followed = subscription;
+  held = [];
+  fill(rows);
+  setConnection("connecting");
+  resume();
   while (!signal.aborted) {
     try {
       for await (const { type, data } of serverEvents(`notifications?${query}`, signal)) {
-        if (type === "notification") addRow(data);
-        else if (type === "ready") byId("live-state").textContent = `live, at most ${PER_SECOND} per second`;
-        else throw new Error(data.message);
+        if (type === "error") throw new Error(data.message);
+        if (type === "notification") held = [...held, data].slice(-KEPT_ROWS);
+        setConnection("live");
       }
-      byId("live-state").textContent = "reconnecting";
+      setConnection("reconnecting");
     } catch (error) {
-      if (!signal.aborted) byId("live-state").textContent = error.message;
+      if (!signal.aborted) setConnection("reconnecting", error.message);
     }
     await sleep(RETRY_SECONDS);
   }
 }
 
-function addRow(notification) {
+function setConnection(state, error) {
+  connection = state;
+  setNotice(byId("live-error"), error);
+  update();
+}
+
+/** Show the held notifications, unless the list is paused or the keyboard's focus is in it. */
+function update() {
+  const isStill = isPaused || rows.contains(document.activeElement);
+  if (!isStill && held.length) {
+    rows.prepend(...held.splice(0).reverse().map(createRow));
+    while (rows.children.length > KEPT_ROWS) rows.lastElementChild.remove();
+    setTabStop(rows.firstElementChild);
+  }
+  const flow = isStill ? `paused${held.length ? ", with new ones waiting" : ""}` : `live, at most ${PER_SECOND} per second`;
+  setText(byId("live-state"), connection === "live" ? flow : connection);
+  setText(byId("pause"), isPaused ? "Resume" : "Pause");
+}
+
+function createRow(notification) {
   const { subscription, score, event } = notification;
   const row = element(
     "tr",
@@ -62,25 +108,34 @@ function addRow(notification) {
     element("td.muted", event.key ?? `${event.topic}/${event.partition}/${event.offset}`),
     element("td.number", formatNumber(score, 3)),
   );
-  row.tabIndex = 0;
-  row.onpointerdown = () => setPaused(true); // otherwise the row moves away before the click ends
-  row.onclick = () => explain(row, notification);
-  row.onkeydown = ({ key }) => key === "Enter" && row.click();
-  rows.prepend(row);
-  rows.children[KEPT_ROWS]?.remove();
+  return Object.assign(row, { tabIndex: -1, onclick: () => explain(row, notification) });
 }
 
-async function explain(row, { subscription, score, event: { topic, partition, offset } }) {
-  const signal = nextExplanation();
-  const panel = byId("explanation");
-  setPaused(true);
-  rows.querySelector("[aria-current]")?.removeAttribute("aria-current");
-  row.ariaCurrent = "true";
-  fill(panel, element("p.empty", "Reading the event…"));
-  try {
-    const body = { subscription, position: { topic, partition, offset } };
-    fill(panel, renderExplanation(await request("POST", "explain", body, signal), score));
-  } catch (error) {
-    if (!signal.aborted) fill(panel, element("p.notice.bad", error.message));
-  }
+/** The whole list is one stop for the Tab key. */
+function setTabStop(row) {
+  for (const other of rows.children) other.tabIndex = other === row ? 0 : -1;
+}
+
+function moveFocus(event) {
+  const { key, target: row } = event;
+  const targets = {
+    ArrowUp: row.previousElementSibling,
+    ArrowDown: row.nextElementSibling,
+    Home: rows.firstElementChild,
+    End: rows.lastElementChild,
+  };
+  if (key === "Enter" || key === " ") row.click();
+  else if (key in targets) targets[key]?.focus();
+  else return;
+  event.preventDefault();
+}
+
+function select(row) {
+  for (const other of rows.children) other.ariaCurrent = other === row ? "true" : null;
+}
+
+function explain(row, { subscription, score, event: { topic, partition, offset } }) {
+  pause();
+  select(row);
+  showExplanation(byId("explanation"), { subscription, position: { topic, partition, offset } }, nextExplanation(), score);
 }

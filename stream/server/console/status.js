@@ -1,9 +1,10 @@
 // The job's state, and charts of its rates and lag since the page was opened.
 
 import { request } from "./api.js";
-import { byId, definitions, element, fill, formatNumber, formatTime, setNotice, sleep } from "./dom.js";
+import { byId, element, formatNumber, formatTime, setNotice, setText, sleep } from "./dom.js";
 
 const POLL_SECONDS = 0.6;
+const STALE_MS = 15_000;
 const RATE_SAMPLES = 5; // a single measurement can fall between two micro-batches
 const MIN_WINDOW_MS = 30_000;
 const MAX_WINDOW_MS = 300_000;
@@ -58,16 +59,16 @@ export async function watchStatus(onStatus) {
   const events = new Chart(byId("chart-events"), RATE_SAMPLES);
   const matches = new Chart(byId("chart-matches"), RATE_SAMPLES);
   const lag = new Chart(byId("chart-lag"), 1);
-  showFacts({});
   for (;;) {
+    const stale = setTimeout(() => showState({ state: "unknown" }), STALE_MS);
     const status = await request("GET", "status").catch((error) => ({ state: "unknown", failure: error.message }));
+    clearTimeout(stale);
     events.add(status.rates?.events_per_second);
     matches.add(status.rates?.matches_per_second);
     // The last group reads the subscriptions.
     lag.add(status.groups?.slice(0, -1).reduce((sum, group) => sum + group.lag, 0));
-    byId("job").textContent = status.job ?? "";
-    byId("state").textContent = status.state;
-    byId("state").className = `pill ${status.ready ? "good" : status.alive ? "warn" : "bad"}`;
+    setText(byId("job"), status.job ?? "");
+    showState(status);
     setNotice(byId("trouble"), status.failure ?? status.kafka ?? status.index_error);
     showFacts(status);
     if (!status.failure) onStatus(status);
@@ -75,22 +76,20 @@ export async function watchStatus(onStatus) {
   }
 }
 
-export function countDeadLetters({ rates }) {
-  return rates && Object.values(rates.dead_letters).reduce((sum, count) => sum + count, 0);
+function showState({ state, ready, alive, kafka }) {
+  setText(byId("state"), state);
+  byId("state").className = `pill ${ready && !kafka ? "good" : alive ? "warn" : "bad"}`;
 }
 
-function showFacts(status) {
-  const { index, rates } = status;
+function showFacts({ index, rates }) {
   const latencies = [rates?.latency_p50_seconds, rates?.latency_p99_seconds];
-  fill(
-    byId("facts"),
-    definitions([
-      ["Subscriptions", formatNumber(index?.subscriptions)],
-      ["Index size", index ? `${formatNumber(index.bytes / 1e6, 1)} MB` : "–"],
-      ["Latency p50 / p99", latencies[0] == null ? "–" : latencies.map(formatSeconds).join(" / ")],
-      ["Dead letters", formatNumber(countDeadLetters(status))],
-    ]),
-  );
+  setText(byId("subscription-count"), formatNumber(index?.subscriptions));
+  setText(byId("index-size"), index ? formatBytes(index.bytes) : "–");
+  setText(byId("latency"), latencies[0] == null ? "–" : latencies.map(formatSeconds).join(" / "));
+}
+
+function formatBytes(bytes) {
+  return bytes < 1e6 ? `${formatNumber(bytes / 1e3)} kB` : `${formatNumber(bytes / 1e6, 1)} MB`;
 }
 
 function formatSeconds(seconds) {

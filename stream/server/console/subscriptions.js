@@ -1,38 +1,50 @@
 // The list of subscriptions: paging, search, and the actions on each.
 
-import { request, subscriptionPath } from "./api.js";
-import { byId, element, fill, formatNumber, latestOnly, linkButton, setNotice } from "./dom.js";
+import { changePath, request, subscriptionPath } from "./api.js";
+import {
+  byId, element, formatCount, formatNumber, isDisabled, latestOnly, linkButton, onSearch, setDisabled, setNotice,
+  setOutcome, setText, updateList,
+} from "./dom.js";
 import { edit } from "./editor.js";
 import { filterCode } from "./highlight.js";
 import { watch } from "./notifications.js";
 
 const PAGE_SIZE = 25;
 const nextLoad = latestOnly();
+const list = byId("subscriptions");
+let search = "";
 let cursors = []; // for each page after the first, the id that it follows
 let nextCursor = null;
 
 export function startSubscriptions() {
-  const turnTo = async (pages) => {
-    cursors = pages;
-    await loadSubscriptions();
-    byId("subscriptions").parentElement.scrollTop = 0;
-  };
-  byId("search").onsubmit = (event) => event.preventDefault();
-  byId("query").onchange = () => turnTo([]);
-  byId("next").onclick = () => turnTo([...cursors, nextCursor]);
-  byId("previous").onclick = () => turnTo(cursors.slice(0, -1));
-  loadSubscriptions();
+  onSearch(byId("query"), (text) => {
+    if (text === search) return;
+    search = text;
+    turnTo([]);
+  });
+  byId("next").onclick = ({ target }) => isDisabled(target) || turnTo([...cursors, nextCursor]);
+  byId("previous").onclick = ({ target }) => isDisabled(target) || turnTo(cursors.slice(0, -1));
+  for (const id of ["previous", "next"]) setDisabled(byId(id), true);
+}
+
+async function turnTo(pages) {
+  cursors = pages;
+  for (const id of ["previous", "next"]) setDisabled(byId(id), true);
+  setNotice(byId("deleted"), null);
+  await loadSubscriptions();
+  list.parentElement.scrollTop = 0;
 }
 
 export async function loadSubscriptions() {
   const signal = nextLoad();
-  byId("previous").disabled = byId("next").disabled = true;
   try {
-    const page = await fetchPage(byId("query").value, signal);
+    const page = await fetchPage(signal);
     nextCursor = page.next;
-    fill(byId("subscriptions"), page.subscriptions.map(entry));
-    byId("previous").disabled = cursors.length === 0;
-    byId("next").disabled = nextCursor === null;
+    updateList(list, page.subscriptions, ({ activity, ...fields }) => JSON.stringify(fields), entry);
+    page.subscriptions.forEach((one, at) => setText(list.children[at].querySelector(".notes"), notes(one)));
+    list.nextElementSibling.hidden = false;
+    setDisabled(byId("previous"), cursors.length === 0);
+    setDisabled(byId("next"), nextCursor === null);
     setNotice(byId("subscriptions-error"), null);
   } catch (error) {
     if (!signal.aborted) setNotice(byId("subscriptions-error"), error.message);
@@ -40,7 +52,7 @@ export async function loadSubscriptions() {
 }
 
 /** The search is a label, or else an id from which the list starts. */
-async function fetchPage(search, signal) {
+async function fetchPage(signal) {
   const isLabel = search.includes("=");
   const after = cursors.at(-1) ?? (isLabel ? "" : search);
   const query = new URLSearchParams({ limit: PAGE_SIZE, ...(after && { after }), ...(isLabel && { label: search }) });
@@ -54,24 +66,28 @@ async function fetchPage(search, signal) {
   return page;
 }
 
-function entry(subscription) {
-  const { id, filter, priority, mode, labels, topic, activity } = subscription;
-  const notes = [
+function notes({ priority, mode, topic, activity }) {
+  const parts = [
     priority !== 0 && `priority ${formatNumber(priority, 3)}`,
     mode !== "all" && `mode ${mode}`,
     topic && `to ${topic}`,
-    activity && `${formatNumber(activity.matches)} ${activity.matches === 1 ? "match" : "matches"}`,
+    activity && formatCount(activity.matches, "match", "matches"),
   ];
+  return parts.filter(Boolean).join(" · ");
+}
+
+function entry(subscription) {
+  const { id, filter, labels } = subscription;
   const actions = element(
     "span.end.row",
-    linkButton("Edit", () => edit(subscription)),
-    !topic && linkButton("Watch", () => watch(id)),
-    linkButton("Delete", () => remove(id)),
+    linkButton("Edit", `Edit ${id}`, () => edit(subscription)),
+    linkButton("Watch", `Watch ${id}`, () => watch(id)),
+    linkButton("Delete", `Delete ${id}`, () => remove(id)),
   );
   const pills = Object.entries(labels).map((pair) => element("span.pill", pair.join("=")));
   return element(
     "li",
-    element("div.row", element("strong", id), element("span.muted", notes.filter(Boolean).join(" · ")), actions),
+    element("div.row", element("strong", id), element("span.muted.notes"), actions),
     filterCode(filter),
     pills.length > 0 && element("div.row", pills),
   );
@@ -79,10 +95,12 @@ function entry(subscription) {
 
 async function remove(id) {
   if (!confirm(`Delete the subscription ${id}?`)) return;
+  setOutcome(byId("deleted"), "", `Waiting for the job to delete ${id}…`);
   try {
-    await request("DELETE", subscriptionPath(id));
+    await request("DELETE", changePath(id));
+    setOutcome(byId("deleted"), "good", `The job has deleted ${id}.`);
     await loadSubscriptions();
   } catch (error) {
-    setNotice(byId("subscriptions-error"), error.message);
+    setOutcome(byId("deleted"), "bad", error.message);
   }
 }
