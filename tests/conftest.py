@@ -27,8 +27,8 @@ JOBS = ("tests/e2e/", "tests/faults/test_faults.py")
 SHARED_JOB = tuple(
     f"tests/e2e/test_{name}.py"
     for name in (
-        *("damaged_index", "expired_tombstones", "server", "console"),
-        *("causality", "client", "cases", "malformed", "timestamps", "ended"),
+        *("server", "console"),
+        *("causality", "client", "cases", "malformed", "timestamps", "crashes"),
     )
 )
 """The files that use the job of tests/e2e/conftest.py, in the order in which they run; the last leaves it stopped."""

@@ -17,6 +17,12 @@ from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.topics import ensure_topics
 
 
+@pytest.fixture(scope="module", params=["thread", pytest.param("process", marks=pytest.mark.exhaustive)])
+def spark_or_none(request: pytest.FixtureRequest) -> Any:
+    """The ``spark`` argument of a job that runs in a thread, and under ``make test-all`` also in its own process."""
+    return request.getfixturevalue("spark") if request.param == "thread" else None
+
+
 @pytest.fixture(scope="session")
 def shared_job(broker: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JobUnderTest]:
     """The job, not yet started. Its low limits make small tests span several batches and spool their output."""

@@ -26,9 +26,9 @@ class Exchange:
         self.filters |= filters
         self.client.subscribe({id_: {"filter": text} for id_, text in filters.items()})
 
-    def publish(self, count: int = 60) -> None:
+    def publish(self, count: int = 60, **more: Any) -> None:
         """Publish events to all partitions; attribute ``n`` numbers them."""
-        events = [{"a": n % 7, "b": n % 100, "n": len(self.published) + n} for n in range(count)]
+        events = [{"a": n % 7, "b": n % 100, "n": len(self.published) + n, **more} for n in range(count)]
         records = [(str(event["n"]), msgspec.json.encode(event)) for event in events]
         places = self.client.send_all(self.job.topics.events, records)
         self.published += zip(places, events, strict=True)
@@ -37,6 +37,12 @@ class Exchange:
         """Wait until an armed failpoint has killed the driver and the job's other processes have exited."""
         assert self.job.process.wait(PATIENCE) == -signal.SIGKILL, self.job.process.tail()
         self.job.await_gone()
+
+    def crash_at(self, place: str) -> None:
+        """Start the job, and wait until it is killed at the failpoint."""
+        self.job.arm(place, signal.SIGKILL)
+        self.job.start(wait=False)
+        self.await_crash()
 
     def check(self) -> None:
         """Assert that every event published so far has exactly the oracle's notifications, once each."""

@@ -1,4 +1,4 @@
-"""Runs the job as a separate process against a real broker, and provides a client for its four topics."""
+"""Runs the job against a real broker, in its own process or in a thread, and provides a client for its topics."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
 
 from benchmarks.support import processes
+from tests.e2e.job_thread import JobThread
 from tests.support.waiting import wait_for
 from tocsin.schemas.codecs.avro_notification import notification_as_json
 from tocsin.stream.commit import failpoints
@@ -206,8 +207,11 @@ class Client:
 class JobUnderTest:
     """`tocsin run` with its own topics and folders; stopping it also checks that no process is left."""
 
-    def __init__(self, bootstrap: str, topics: Topics, folder: Path, **settings: Any) -> None:
-        """Take settings as keyword arguments; names without a dot belong to the ``job`` table."""
+    def __init__(self, bootstrap: str, topics: Topics, folder: Path, spark: Any = None, **settings: Any) -> None:
+        """Take settings as keyword arguments; names without a dot belong to the ``job`` table.
+
+        With ``spark``, the tests' session, the job runs in a `JobThread` instead of starting a JVM.
+        """
         self.topics = topics
         self.folder = folder
         self.name = topics.prefix
@@ -228,10 +232,15 @@ class JobUnderTest:
         }
         values |= {name if "." in name else f"job.{name}": value for name, value in settings.items()}
         self.settings = load_settings(overrides=[f"{name}={value}" for name, value in values.items()], environ={})
-        self.process = JobProcess(self.settings, folder, folder)
+        self.process = JobThread(self.settings, folder, spark) if spark else JobProcess(self.settings, folder, folder)
         self._failpoint = folder / "failpoint"
         self.environment: dict[str, str] = {}
         self._started = False
+
+    def move_to(self, spark: Any) -> None:
+        """Make the following starts run in a `JobThread` on this session."""
+        self.clean_up()
+        self.process = JobThread(self.settings, self.folder, spark)
 
     def arm(self, place: str, number: signal.Signals) -> None:
         """Send a signal to the next process that reaches the failpoint; the job may already be running."""
@@ -246,6 +255,23 @@ class JobUnderTest:
 
     def disarm(self) -> None:
         self._failpoint.unlink(missing_ok=True)
+
+    def await_pause(self) -> None:
+        """Wait until the driver has reached a failpoint that was armed with SIGSTOP."""
+
+        def is_paused() -> bool:
+            self.process.check()
+            if isinstance(self.process, JobThread):
+                return self.process.paused
+            return bool(psutil.Process(self.process.pid).status() == psutil.STATUS_STOPPED)
+
+        wait_for(is_paused, PATIENCE, "the job did not reach its failpoint")
+
+    def resume(self) -> None:
+        if isinstance(self.process, JobThread):
+            self.process.resume()
+        else:
+            os.kill(self.process.pid, signal.SIGCONT)
 
     @property
     def events_group(self) -> str:
@@ -265,6 +291,17 @@ class JobUnderTest:
         self._started = True
         if wait:
             self.process.await_ready(PATIENCE)
+
+    def rejection(self) -> str:
+        """Start a job that must exit before Spark starts, and return its error message."""
+        self.clear_log()
+        try:
+            self.start(wait=False)
+            assert self.process.wait(PATIENCE) == 1, self.process.tail()
+        finally:
+            self.clean_up()
+        assert "starting Spark" not in self.process.tail()
+        return self.process.tail(1).removeprefix("tocsin: ")
 
     @property
     def running(self) -> bool:
@@ -299,7 +336,9 @@ class JobUnderTest:
         return found
 
     def workers(self) -> list[psutil.Process]:
-        """Return the worker daemon and the workers that it has forked."""
+        """Return the worker daemon and the workers that it has forked. A `JobThread` has only workers."""
+        if isinstance(self.process, JobThread):
+            return self.process.workers()
         return self.members("-m tocsin.stream.spark.daemon")
 
     def await_words(self, words: str, log: Path | None = None) -> None:
@@ -327,14 +366,19 @@ class JobUnderTest:
 
 
 @contextlib.contextmanager
-def running_job(bootstrap: str, folder: Path, **job: Any) -> Iterator[tuple[JobUnderTest, Client]]:
-    """Yield a ready job and its client, and kill the job's processes afterwards."""
-    topics = Topics()
-    process = JobUnderTest(bootstrap, topics, folder, **job)
-    process.start()
-    client = Client(bootstrap, process)
+def started(job: JobUnderTest, bootstrap: str) -> Iterator[Client]:
+    """Start the job, yield a client once it is ready, and kill the job's processes afterwards."""
     try:
-        yield process, client
+        job.start()
+        with contextlib.closing(Client(bootstrap, job)) as client:
+            yield client
     finally:
-        client.close()
-        process.clean_up()
+        job.clean_up()
+
+
+@contextlib.contextmanager
+def running_job(bootstrap: str, folder: Path, **job: Any) -> Iterator[tuple[JobUnderTest, Client]]:
+    """Yield a new, ready job and its client; the arguments are those of `JobUnderTest`."""
+    process = JobUnderTest(bootstrap, Topics(), folder, **job)
+    with started(process, bootstrap) as client:
+        yield process, client

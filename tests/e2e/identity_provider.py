@@ -110,8 +110,8 @@ def identity_provider(folder: Path) -> Iterator[IdentityProvider]:
 
 
 @contextmanager
-def oauth_broker(provider: IdentityProvider) -> Iterator[tuple[str, str]]:
-    """Start a broker, and yield the addresses of its plaintext listener and of its OAUTHBEARER listener."""
+def oauth_broker(provider: IdentityProvider) -> Iterator[tuple[Broker, str]]:
+    """Start a broker with a plaintext listener, and yield it with the address of its OAUTHBEARER listener."""
     (port,) = free_ports(1)
     broker = Broker(properties=PROPERTIES.format(port=port, keys=provider.keys.as_uri()))
     allowed = f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={provider.keys.as_uri()}"
@@ -119,6 +119,6 @@ def oauth_broker(provider: IdentityProvider) -> Iterator[tuple[str, str]]:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr("tocsin.stream.jvm.broker.JVM_FLAGS", (*JVM_FLAGS, allowed))
             broker.start()
-        yield broker.bootstrap_servers, f"{HOST}:{port}"
+        yield broker, f"{HOST}:{port}"
     finally:
         broker.close()

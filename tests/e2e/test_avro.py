@@ -79,7 +79,7 @@ def _check_headers_and_timestamps(job: JobUnderTest, client: Client, schema_head
 
 
 def test_framed_records_are_read_by_their_schema_id_and_wait_while_the_registry_is_down(
-    broker: Any, tmp_path: Path
+    broker: Any, spark: Any, tmp_path: Path
 ) -> None:
     """A batch whose schema cannot be fetched waits, even across a restart, and no record is skipped."""
     with SchemaRegistry() as registry:
@@ -87,8 +87,8 @@ def test_framed_records_are_read_by_their_schema_id_and_wait_while_the_registry_
         subscription = registry.register(_shipped("subscription.avsc"))
         formats = {"events.format": "avro_registry", "subscriptions.format": "avro_registry"}
         formats |= {"notifications.format": "avro_registry", "notifications.copy_headers": "traceparent, tracestate"}
-        with running_job(broker.bootstrap_servers, tmp_path, **formats, **{"registry.url": registry.url}) as running:
-            job, client = running
+        formats |= {"registry.url": registry.url}
+        with running_job(broker.bootstrap_servers, tmp_path, spark=spark, **formats) as (job, client):
             topics = job.topics
             bodies = [(id_, add_registry_prefix(subscription, _subscription(text))) for id_, text in FILTERS.items()]
             bodies[1:1] = [("bad-prefix", b"{}"), ("bad-schema", add_registry_prefix(4711, b"\x02"))]
@@ -118,9 +118,10 @@ def test_framed_records_are_read_by_their_schema_id_and_wait_while_the_registry_
             waiting = client.send_all(topics.events, [("one partition", body), ("one partition", good[2])])
             job.await_words("retrying a micro-batch in 1 s: cannot reach the schema registry")
             assert job.stop() == 0
+            job.clear_log()
             job.start()  # the restart empties the schema cache
-            job.await_words("ready")
-            client.poll(1)
+            job.await_words("cannot reach the schema registry")
+            client.drain()
             assert [_ids(client, place) for place in waiting] == [[], []]
             registry.start()
             _settle(job, client)
@@ -130,12 +131,14 @@ def test_framed_records_are_read_by_their_schema_id_and_wait_while_the_registry_
             assert job.stop() == 0
 
 
-def test_plain_records_are_read_by_the_schema_file_and_the_subscription_schema(broker: Any, tmp_path: Path) -> None:
+def test_plain_records_are_read_by_the_schema_file_and_the_subscription_schema(
+    broker: Any, spark: Any, tmp_path: Path
+) -> None:
     schema_file = tmp_path / "flight.avsc"
     schema_file.write_text(json.dumps(FLIGHT))
     formats = {"events.format": "avro", "events.schema_file": schema_file, "subscriptions.format": "avro"}
     formats |= {"notifications.format": "avro", "notifications.copy_headers": "trace*", "job.shards": 2}
-    with running_job(broker.bootstrap_servers, tmp_path, **formats) as (job, client):
+    with running_job(broker.bootstrap_servers, tmp_path, spark=spark, **formats) as (job, client):
         subscriptions = [(id_, _subscription(text)) for id_, text in FILTERS.items()]
         client.send_all(job.topics.subscriptions, [subscriptions[0], ("bad", b"\xff" * 9), *subscriptions[1:]])
         client.unsubscribe(["ua"])

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.e2e.cases import CASES, bodies, own, rename_event
-from tests.e2e.harness import Client, JobUnderTest
+from tests.e2e.harness import Client, JobUnderTest, running_job
 
 
 def _ids(client: Client, place: tuple[int, int], prefix: str) -> list[str]:
@@ -124,19 +125,17 @@ def test_a_stream_case_gives_its_matches_at_either_pace(
     assert len(client.letters) - letters == stream.dead_letters
 
 
-def test_the_stream_cases_give_their_matches_across_restarts(live: tuple[JobUnderTest, Client]) -> None:
+def test_the_stream_cases_give_their_matches_across_restarts(broker: Any, spark: Any, tmp_path: Path) -> None:
     """Each round sends one group of steps of every case while the job is stopped."""
-    job, client = live
-    letters = len(client.letters)
     streams = [Stream(case, f"x-{case['name']}.") for case in CASES["streams"]]
-    rounds = max(len(stream.groups()) for stream in streams)
-    for number in range(rounds):
-        assert job.stop() == 0
-        for stream in streams:
-            for step in stream.groups()[number] if number < len(stream.groups()) else []:
-                stream.play(client, step)
-        job.start()
-        _settle(job, client)
+    with running_job(broker.bootstrap_servers, tmp_path, spark=spark) as (job, client):
+        for number in range(max(len(stream.groups()) for stream in streams)):
+            assert job.stop() == 0
+            for stream in streams:
+                for step in stream.groups()[number] if number < len(stream.groups()) else []:
+                    stream.play(client, step)
+            job.start()
+            _settle(job, client)
     for stream in streams:
         stream.check(client)
-    assert len(client.letters) - letters == sum(stream.dead_letters for stream in streams)
+    assert len(client.letters) == sum(stream.dead_letters for stream in streams)

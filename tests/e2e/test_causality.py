@@ -14,7 +14,7 @@ from itertools import count
 import pytest
 from confluent_kafka import Producer
 
-from tests.e2e.harness import PATIENCE, Client, Coordinates, JobUnderTest, quiet
+from tests.e2e.harness import PATIENCE, Client, Coordinates, JobUnderTest, quiet, running_job
 from tests.faults.history import History, Order
 from tocsin.index.segments.manifest import latest
 
@@ -151,16 +151,17 @@ def test_a_change_acknowledged_behind_an_open_transaction_is_applied(writer: Wri
     writer.check()
 
 
-def test_a_lagging_job_applies_earlier_changes_after_a_crash(writer: Writer) -> None:
-    job = writer.job
-    job.arm("events.offsets-sent", signal.SIGKILL)
-    writer.change(writer.changes_of_a_round())
-    writer.publish()
-    assert job.process.wait(60) == -signal.SIGKILL
-    job.await_gone()
-    for n in range(MANY):
-        if n % 5 == 0:
-            writer.change(writer.changes_of_a_round())
+def test_a_lagging_job_applies_earlier_changes_after_a_crash(broker, spark, tmp_path) -> None:
+    with running_job(broker.bootstrap_servers, tmp_path, spark=spark, max_events_per_batch=100) as (job, client):
+        writer = Writer(job, client)
+        job.arm("events.offsets-sent", signal.SIGKILL)
+        writer.change(writer.changes_of_a_round())
         writer.publish()
-    job.start()
-    writer.check()
+        assert job.process.wait(PATIENCE) == -signal.SIGKILL
+        for n in range(MANY):
+            if n % 5 == 0:
+                writer.change(writer.changes_of_a_round())
+            writer.publish()
+        job.start()
+        writer.check()
+    assert client.letters == []

@@ -4,27 +4,30 @@ from __future__ import annotations
 
 import shutil
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from benchmarks.support import processes
 from tests.e2e.exchange import Exchange
-from tests.e2e.harness import PATIENCE, Client, JobUnderTest
+from tests.e2e.harness import PATIENCE, running_job
 from tocsin.index.segments.manifest import latest
 
 
 @pytest.fixture(scope="module")
-def exchange(live: tuple[JobUnderTest, Client]) -> Exchange:
+def exchange(broker, spark_or_none, tmp_path_factory) -> Iterator[Exchange]:
     """Includes an id whose tombstone is in another partition than its subscription. No rebuild may revive it."""
-    exchange = Exchange(*live)
-    producer, topic, now = exchange.client.producer, exchange.job.topics.subscriptions, int(time.time() * 1000)
-    producer.produce(topic, '{"filter": "true"}', "removed", partition=1, timestamp=now - 1)
-    producer.produce(topic, None, "removed", partition=0, timestamp=now)
-    assert producer.flush(PATIENCE) == 0
-    exchange.publish()
-    exchange.check()
-    return exchange
+    folder = tmp_path_factory.mktemp("damaged")
+    with running_job(broker.bootstrap_servers, folder, spark=spark_or_none) as (job, client):
+        exchange = Exchange(job, client)
+        producer, topic, now = client.producer, job.topics.subscriptions, int(time.time() * 1000)
+        producer.produce(topic, '{"filter": "true"}', "removed", partition=1, timestamp=now - 1)
+        producer.produce(topic, None, "removed", partition=0, timestamp=now)
+        assert producer.flush(PATIENCE) == 0
+        exchange.publish()
+        exchange.check()
+        yield exchange
 
 
 def _flip(index: Path) -> Path:

@@ -17,6 +17,8 @@ import psutil
 import pytest
 
 from benchmarks.support import processes
+from tests.e2e.harness import PATIENCE
+from tests.support.waiting import wait_for
 
 COMMAND = [str(Path(sys.executable).with_name("tocsin")), "demo", "--subscriptions", "1000"]
 TAG = "DEMO_TEST"
@@ -101,19 +103,20 @@ def test_the_demo_checks_its_notifications_against_the_oracle_and_succeeds(start
 
 
 @pytest.mark.parametrize(
-    ("moment", "number"),
+    ("moment", "running", "number"),
     [
-        ("jars", signal.SIGINT),
-        ("done preparing flights and subscriptions", signal.SIGTERM),
-        ("  starting the job", signal.SIGINT),
-        ("done starting the job", signal.SIGHUP),
+        ("jars", "", signal.SIGHUP),
+        ("done preparing flights and subscriptions", "", signal.SIGTERM),
+        ("  starting the job", "org.apache.spark.deploy.SparkSubmit", signal.SIGINT),
+        pytest.param("done starting the job", "", signal.SIGHUP, marks=pytest.mark.exhaustive),
     ],
 )
 def test_a_signal_at_any_moment_leaves_no_process_and_no_folder(
-    start: Callable[[int], Demo], moment: str, number: signal.Signals
+    start: Callable[[int], Demo], moment: str, running: str, number: signal.Signals
 ) -> None:
     demo = start(20_000)
     demo.read_to(moment)
+    wait_for(lambda: bool(demo.members(running)), PATIENCE)
     os.killpg(demo.process.pid, number)  # a terminal signals the whole process group
     output = demo.end(60)
     assert demo.process.returncode == 130, output
@@ -122,7 +125,11 @@ def test_a_signal_at_any_moment_leaves_no_process_and_no_folder(
 
 @pytest.mark.parametrize(
     ("moment", "words", "name"),
-    [("  starting the job", "tocsin.stream.cli", "the job"), ("  matching: ", "kafka.Kafka", "the broker")],
+    [
+        ("  starting the job", "tocsin.stream.cli", "the job"),
+        ("  starting the job", "kafka.Kafka", "the broker"),
+        pytest.param("  matching: ", "kafka.Kafka", "the broker", marks=pytest.mark.exhaustive),
+    ],
 )
 def test_a_crashed_job_or_broker_ends_the_demo_with_the_tail_of_its_log(
     start: Callable[[int], Demo], moment: str, words: str, name: str

@@ -29,12 +29,12 @@ def matched(client: Client, place: tuple[int, int]) -> list[str]:
     return [n["subscription"] for n in client.matches_of(place)]
 
 
-def test_a_job_with_a_classic_engine_matches_the_cases(broker: Any, tmp_path: Path) -> None:
+def test_a_job_with_a_classic_engine_matches_the_cases(broker: Any, spark_or_none: Any, tmp_path: Path) -> None:
     """An unsupported subscription becomes a dead letter that names a suitable engine, and its old version stays."""
     name = "kindex-dnf"
     engine = engine_named(name)
     assert isinstance(engine, SelectiveEngine)
-    with running_job(broker.bootstrap_servers, tmp_path, engine=name) as (job, client):
+    with running_job(broker.bootstrap_servers, tmp_path, spark=spark_or_none, engine=name) as (job, client):
         expected: dict[tuple[int, int], tuple[str, list[str]]] = {}
         dead: set[str] = set()
         for case in CASES["matching"]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import signal
 from collections import Counter
 from contextlib import closing
 
@@ -10,6 +11,7 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewPartitions
 
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, set_topic_config
+from tests.e2e.job_thread import SPARK_START
 from tests.support.stream.scrape import get, samples
 from tests.support.waiting import wait_for
 from tocsin.stream.commit.checkpoint import last_batches
@@ -27,11 +29,11 @@ def _lags(job):
     return {topic: [lag for name, lag in lags if name == topic] for topic in job.settings.topics.event_topics}
 
 
-def test_each_event_of_each_topic_is_notified_once(broker, tmp_path):
+def test_each_event_of_each_topic_is_notified_once(broker, spark, tmp_path):
     bootstrap, topics = broker.bootstrap_servers, Topics()
     orders, clicks = topics.events, f"{topics.prefix}.clicks"
     settings = {"topics.events": f"{orders},{clicks}", "events.start": "latest", "metrics_interval_seconds": 0.5}
-    job = JobUnderTest(bootstrap, topics, tmp_path, shards=2, max_events_per_batch=100, **settings)
+    job = JobUnderTest(bootstrap, topics, tmp_path, spark, shards=2, max_events_per_batch=100, **settings)
     ensure_topics(job.settings)
     set_topic_config(bootstrap, clicks, "message.timestamp.after.max.ms", str(2**63 - 1))
     expected = Counter()
@@ -59,12 +61,14 @@ def test_each_event_of_each_topic_is_notified_once(broker, tmp_path):
         client.subscribe({"s": {"filter": "a = 1"}})
         send(clicks, 0, 3)  # before the start position
         try:
+            job.arm(SPARK_START, signal.SIGSTOP)
             job.start(wait=False)
-            job.await_words("starting Spark")  # the job has counted the partitions, and the query has not started
+            job.await_pause()  # the job has counted the partitions, and the query has not started
             admin = AdminClient({"bootstrap.servers": bootstrap})
             admin.create_partitions([NewPartitions(clicks, 4)])[clicks].result(30)
             wait_for(lambda: len(admin.list_topics(clicks).topics[clicks].partitions) == 4, PATIENCE)
             expected.update(send(clicks, 3, 2) + send(orders, 1, 2))
+            job.resume()
             job.process.await_ready(PATIENCE)
             check()
             wait_for(lambda: len(set(last_batches(job.checkpoints[0]))) == 1, PATIENCE)

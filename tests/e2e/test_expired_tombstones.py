@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.e2e.harness import Client, JobUnderTest
+import pytest
+
+from tests.e2e.harness import Client, JobUnderTest, running_job
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import IndexWriter, write_segment
 from tocsin.schemas.codecs.json_codec import decode_subscription
@@ -12,9 +14,15 @@ from tocsin.stream.kafka.topics import WEEK_MS
 from tocsin.stream.startup.tombstones import FILE
 
 
-def test_an_index_that_may_have_missed_a_tombstone_is_rebuilt(live: tuple[JobUnderTest, Client]) -> None:
+@pytest.fixture
+def running(broker, spark, tmp_path):
+    with running_job(broker.bootstrap_servers, tmp_path, spark=spark) as running:
+        yield running
+
+
+def test_an_index_that_may_have_missed_a_tombstone_is_rebuilt(running: tuple[JobUnderTest, Client]) -> None:
     """Kafka expires tombstones slowly, so the test adds a subscription to the index that the topic does not have."""
-    job, client = live
+    job, client = running
     index = job.folder / "index"
     client.subscribe({"stays": {"filter": "a = 1"}})
     client.await_committed(job.subscriptions_group, job.topics.subscriptions)

@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import json
+import os
+import signal
 import subprocess
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, set_topic_config
+from tests.e2e.harness import PATIENCE, JobUnderTest, Topics, set_topic_config, started
 from tests.e2e.identity_provider import CLIENT, SCOPE, SECRET, IdentityProvider, identity_provider, oauth_broker
 from tests.support.stream.console import TOCSIN
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.kafka import Sender
 from tocsin.stream.config.settings import Settings, load_settings
+from tocsin.stream.jvm.broker import Broker
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topics import ensure_topics
 
@@ -41,10 +43,10 @@ def provider(tmp_path_factory: pytest.TempPathFactory) -> Iterator[IdentityProvi
 
 
 @pytest.fixture(scope="module")
-def listeners(provider: IdentityProvider) -> Iterator[tuple[str, str]]:
-    """The broker's plaintext and OAUTHBEARER addresses."""
-    with oauth_broker(provider) as addresses:
-        yield addresses
+def kafka(provider: IdentityProvider) -> Iterator[tuple[Broker, str]]:
+    """The broker and its OAUTHBEARER address."""
+    with oauth_broker(provider) as running:
+        yield running
 
 
 @pytest.fixture
@@ -72,49 +74,65 @@ def _settings(servers: str, given: dict[str, str]) -> Settings:
 
 
 def test_both_kinds_of_client_log_in_by_oidc(
-    listeners: tuple[str, str], oidc: dict[str, str], spark: SparkSession
+    kafka: tuple[Broker, str], oidc: dict[str, str], spark: SparkSession
 ) -> None:
-    settings = _settings(listeners[1], oidc)
+    settings = _settings(kafka[1], oidc)
     with Sender(settings, settings.topics.events) as sender:
         sender.send(None, b"sent")
     source = spark.read.format("kafka").options(**clients.spark_options(settings))
     assert [row.value for row in source.option("subscribe", settings.topics.events).load().collect()] == [b"sent"]
 
 
-def test_a_wrong_client_secret_is_reported(listeners: tuple[str, str], oidc: dict[str, str]) -> None:
+def test_a_wrong_client_secret_is_reported(kafka: tuple[Broker, str], oidc: dict[str, str]) -> None:
     wrong = oidc | {"kafka.client.sasl.oauthbearer.client.secret": "wrong-secret"}
     with pytest.raises(
         TocsinError, match=rf'OAuth client "{CLIENT}".*invalid_client.*sasl\.oauthbearer\.client\.secret'
     ) as caught:
-        clients.connect(_settings(listeners[1], wrong))
+        clients.connect(_settings(kafka[1], wrong))
     assert "wrong-secret" not in str(caught.value)
 
 
-def test_a_rejected_token_is_reported(listeners: tuple[str, str], callback: dict[str, str], tmp_path: Path) -> None:
+def test_a_rejected_token_is_reported(kafka: tuple[Broker, str], callback: dict[str, str], tmp_path: Path) -> None:
     (tmp_path / "token").write_text("not.a.token")
     with pytest.raises(TocsinError, match=r"rejected the token of my_tokens:from_file: .*invalid_token.*; check that"):
-        clients.connect(_settings(listeners[1], callback))
+        clients.connect(_settings(kafka[1], callback))
 
 
-def test_the_job_its_workers_and_commands_log_in_with_a_token_callback(
-    listeners: tuple[str, str], callback: dict[str, str], tmp_path: Path
+def test_a_job_logs_in_with_a_token_callback_and_abandons_its_batch_if_stopped_while_the_broker_is_silent(
+    kafka: tuple[Broker, str], callback: dict[str, str], spark: SparkSession, tmp_path: Path
 ) -> None:
-    plain, secured = listeners
+    """The two subjects share a job, because both need its own process and a broker that no other test uses."""
+    broker, secured = kafka
+    plain = broker.bootstrap_servers
     job = JobUnderTest(secured, Topics(), tmp_path, **callback)
     ensure_topics(job.settings)
     set_topic_config(plain, job.topics.subscriptions, "message.timestamp.after.max.ms", str(2**63 - 1))
-    with closing(Client(plain, job)) as client:
+    with started(job, plain) as client:
         # Spark cannot represent this timestamp, so a Python worker reads the record with a client of its own.
         client.producer.produce(job.topics.subscriptions, json.dumps({"filter": "a = 1"}), "s", timestamp=2**62)
         assert client.producer.flush(PATIENCE) == 0
-        try:
-            job.start()
-            command = [TOCSIN, "--config", str(tmp_path / "tocsin.toml"), "publish", "-"]
-            subprocess.run(command, input=b'{"a": 1}', check=True, timeout=PATIENCE)
-            client.await_committed(job.events_group, job.topics.events)
-        finally:
-            job.clean_up()
+        command = [TOCSIN, "--config", str(tmp_path / "tocsin.toml"), "publish", "-"]
+        subprocess.run(command, input=b'{"a": 1}', check=True, timeout=PATIENCE)
+        client.await_committed(job.events_group, job.topics.events)
         assert [match["subscription"] for match in client.found] == ["s"]
-    assert "rereading its micro-batch" in job.process.log.read_text()
+        assert "rereading its micro-batch" in job.process.log.read_text()
+
+        job.arm("events.produced", signal.SIGSTOP)
+        client.publish([{"a": 1}])
+        job.await_pause()
+        os.kill(broker.pid, signal.SIGSTOP)
+        try:
+            job.resume()
+            assert job.process.terminate(30) == 0
+        finally:
+            os.kill(broker.pid, signal.SIGCONT)
+        job.await_gone()
+        assert "the shutdown took too long" in job.process.tail()
     for log in (job.process.log, *tmp_path.glob("spark.log*")):
         assert (tmp_path / "token").read_text() not in log.read_text()
+
+    job = JobUnderTest(plain, job.topics, tmp_path, spark)
+    with started(job, plain) as client:
+        client.await_committed(job.events_group, job.topics.events)
+        assert len(client.found) == 2
+        assert job.stop() == 0

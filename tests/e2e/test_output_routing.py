@@ -13,11 +13,11 @@ from tocsin.stream.counts.store import top_matches
 EVENTS = 20
 
 
-def test_each_match_reaches_its_topic_once_and_is_counted(broker, tmp_path):
+def test_each_match_reaches_its_topic_once_and_is_counted(broker, spark, tmp_path):
     bootstrap, topics = broker.bootstrap_servers, Topics()
     alerts, billing = f"{topics.prefix}.alerts", f"{topics.prefix}.billing"
     named = {"plain": None, "alert": alerts, "bill": billing, "intruder": topics.events}
-    job = JobUnderTest(bootstrap, topics, tmp_path, **{"topics.outputs": f"{alerts},{billing}"})
+    job = JobUnderTest(bootstrap, topics, tmp_path, spark, **{"topics.outputs": f"{alerts},{billing}"})
 
     def counts():
         return {count.id: count.matches for count in top_matches(job.settings)}
@@ -38,7 +38,7 @@ def test_each_match_reaches_its_topic_once_and_is_counted(broker, tmp_path):
             assert job.process.wait(PATIENCE) == -signal.SIGKILL
             job.await_gone()
         shutil.rmtree(tmp_path / "index")
-        job = JobUnderTest(bootstrap, topics, tmp_path, shards=2, commit="tasks", **{"topics.outputs": alerts})
+        job = JobUnderTest(bootstrap, topics, tmp_path, spark, shards=2, commit="tasks", **{"topics.outputs": alerts})
         job.start()
         with closing(Client(bootstrap, job)) as client:
             client.await_committed(job.events_group, topics.events)

@@ -89,8 +89,18 @@ def test_the_memory_for_a_batch_does_not_grow_with_its_matches(running: tuple[Jo
     assert peaks[1] - peaks[0] < GROWTH_BYTES
 
 
+def test_a_lagging_job_reports_its_catch_up_time(running: tuple[JobUnderTest, Client]) -> None:
+    job, client = running
+    client.publish([{"x": -1}] * BACKLOG)
+    client.await_committed(job.events_group, job.topics.events)
+    lines = [json.loads(line) for line in Path(job.settings.job.metrics_file or "").read_text().splitlines()]
+    lagging = [line for line in lines if line["lag"] and line["catch_up_seconds"] is not None]
+    assert lagging
+    assert all(line["catch_up_seconds"] > 0 for line in lagging)
+
+
 def test_a_driver_that_dies_between_two_transactions_of_a_batch_resumes_at_the_next(
-    running: tuple[JobUnderTest, Client],
+    running: tuple[JobUnderTest, Client], spark: Any
 ) -> None:
     job, client = running
     job.arm("events.committed", signal.SIGKILL)
@@ -101,17 +111,7 @@ def test_a_driver_that_dies_between_two_transactions_of_a_batch_resumes_at_the_n
     first = {n["event"]["offset"] for n in client.found}
     assert first
     assert first < offsets, "the batch was committed in part"
+    job.move_to(spark)
     job.start()
     client.await_committed(job.events_group, job.topics.events)
     assert_notified_once(client, offsets)
-    client.found.clear()
-
-
-def test_a_lagging_job_reports_its_catch_up_time(running: tuple[JobUnderTest, Client]) -> None:
-    job, client = running
-    client.publish([{"x": -1}] * BACKLOG)
-    client.await_committed(job.events_group, job.topics.events)
-    lines = [json.loads(line) for line in Path(job.settings.job.metrics_file or "").read_text().splitlines()]
-    lagging = [line for line in lines if line["lag"] and line["catch_up_seconds"] is not None]
-    assert lagging
-    assert all(line["catch_up_seconds"] > 0 for line in lagging)

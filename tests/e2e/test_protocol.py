@@ -1,27 +1,24 @@
 """Failures between any two steps of the commit protocol leave every notification delivered exactly once.
 
-All tests share one job, and each ends by comparing all notifications with the oracle. A restart is expensive, so
-failures with independent recovery paths share one. docs/delivery.md lists the failures.
+All tests share one job, and each ends by comparing all notifications with the oracle. docs/delivery.md lists the
+failures, and test_crashes.py has those that need a job in its own process.
 """
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import signal
-import time
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
-import psutil
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions
 
-from benchmarks.support import processes
 from tests.e2e.exchange import Exchange
-from tests.e2e.harness import PATIENCE, running_job
+from tests.e2e.harness import PATIENCE, quiet, running_job
 from tests.support.local import local
 from tests.support.pinned import pinned_before
 from tests.support.waiting import wait_for
@@ -39,13 +36,12 @@ MISSING = 4711
 """A version that no manifest has."""
 
 TRANSACTION_SECONDS = 5
-ABORTED_AFTER = TRANSACTION_SECONDS + 2
-"""Seconds until a stalled transaction is certainly aborted; the broker checks for timeouts every second."""
 
 
 @pytest.fixture(scope="module")
-def exchange(broker: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Exchange]:
+def exchange(broker: Any, spark_or_none: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Exchange]:
     settings: dict[str, Any] = {
+        "spark": spark_or_none,
         "top": TOP,
         "transaction_timeout_ms": TRANSACTION_SECONDS * 1000,
         "max_events_per_batch": 40,
@@ -66,48 +62,18 @@ def test_a_driver_that_dies_between_any_two_steps_resumes_there(exchange: Exchan
     exchange.client.await_committed(job.subscriptions_group, job.topics.subscriptions)
     wait_for(lambda: last_batches(checkpoint) == (0, 0), PATIENCE)
 
-    def crash_at(place: str) -> None:
-        job.arm(place, signal.SIGKILL)
-        job.start(wait=False)
-        exchange.await_crash()
-
     job.arm("subscriptions.published", signal.SIGKILL)
     exchange.subscribe(added="a = 1", moving="a = 2")
     exchange.await_crash()
-    crash_at("subscriptions.committed")
+    exchange.crash_at("subscriptions.committed")
     exchange.client.subscribe({"removed": {"filter": "n >= 0", "priority": 100}})
     exchange.publish()
     for place in ("events.pinned", "events.offsets-sent", "events.committed"):
-        crash_at(place)
+        exchange.crash_at(place)
         if place == "events.offsets-sent":  # the aborted transaction notified it, but the replay must not
             exchange.client.send_all(job.topics.subscriptions, [("removed", None)])
         assert last_batches(checkpoint) == (1, 0), f"the batch was not in progress at {place}"
     job.start()
-    exchange.check()
-
-
-def test_killed_workers_and_daemon_are_replaced_while_the_driver_keeps_running(exchange: Exchange) -> None:
-    driver = exchange.job.process.pid
-    for _ in range(2):
-        exchange.publish()
-        processes.kill(exchange.job.workers())
-        exchange.check()
-    exchange.job.process.check()
-    assert exchange.job.process.pid == driver
-
-
-def test_a_killed_merge_process_is_restarted(exchange: Exchange) -> None:
-    job = exchange.job
-    first = job.member("tocsin.index.tools.compaction_process")
-    first.kill()
-    wait_for(
-        lambda: "the merge process exited with code -9; restarting it in 1 s" in job.process.log.read_text(), PATIENCE
-    )
-    wait_for(
-        lambda: any(member.pid != first.pid for member in job.members("tocsin.index.tools.compaction_process")),
-        PATIENCE,
-    )
-    exchange.publish()
     exchange.check()
 
 
@@ -145,6 +111,17 @@ def test_partitions_added_to_the_events_topic_are_read_from_their_beginning(exch
     exchange.check()
 
 
+def _has_pending_offsets(exchange: Exchange) -> bool:
+    """Return whether an open transaction holds offsets of the events, which Kafka then refuses to report."""
+    job = exchange.job
+    with closing(Consumer(quiet(exchange.client.bootstrap) | {"group.id": job.events_group})) as consumer:
+        try:
+            consumer.committed([TopicPartition(job.topics.events, n) for n in range(PARTITIONS)], 2)
+        except KafkaException:
+            return True
+    return False
+
+
 def test_a_timed_out_batch_stops_the_job_and_is_replayed_even_if_its_pinned_version_is_gone(
     exchange: Exchange,
 ) -> None:
@@ -152,9 +129,9 @@ def test_a_timed_out_batch_stops_the_job_and_is_replayed_even_if_its_pinned_vers
     job = exchange.job
     job.arm("events.offsets-sent", signal.SIGSTOP)
     exchange.publish()
-    wait_for(lambda: psutil.Process(job.process.pid).status() == psutil.STATUS_STOPPED, PATIENCE)
-    time.sleep(ABORTED_AFTER)
-    os.kill(job.process.pid, signal.SIGCONT)
+    job.await_pause()
+    wait_for(lambda: not _has_pending_offsets(exchange), PATIENCE, "Kafka did not abort the transaction")
+    job.resume()
     assert job.process.wait(PATIENCE) == 1
     assert "s, longer than job.transaction_timeout_ms" in job.process.tail(1)
     job.await_gone()
@@ -202,17 +179,3 @@ def test_checkpoint_files_torn_by_a_power_cut_lose_nothing(exchange: Exchange) -
     for checkpoint in job.checkpoints:
         assert re.search(rf"{checkpoint}/(offsets|commits)/\d+ is truncated, probably by a power failure", log)
     exchange.check()
-
-
-def test_a_killed_jvm_stops_the_job_with_one_error_and_leaves_no_process(exchange: Exchange) -> None:
-    """This test comes last, because it leaves the job stopped."""
-    job, client = exchange.job, exchange.client
-    job.clear_log()
-    client.publish([{"a": 1}])
-    job.member("org.apache.spark.deploy.SparkSubmit").kill()
-    assert job.process.wait(60) == 1
-    job.await_gone()
-    told = job.process.tail(1)
-    assert "Spark's JVM was killed by signal 9" in told
-    assert told.endswith("spark.log.output, then restart the job")
-    assert "Traceback" not in job.process.log.read_text()

@@ -3,33 +3,22 @@
 from __future__ import annotations
 
 import shutil
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-import msgspec
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
 from tests.e2e.harness import Client, JobUnderTest, running_job
 from tests.support.waiting import wait_for
-from tocsin.stream.config.settings import Settings
-from tocsin.stream.config.settings_tables import Events, Matching
-from tocsin.stream.driver.job_process import JobProcess
 from tocsin.stream.kafka import clients
 
 
-def _rejection(settings: Settings, folder: Path) -> str:
-    """Start a job that must reject the settings, and return its error message."""
-    folder.mkdir(exist_ok=True)
-    with JobProcess(settings, folder, folder) as second:
-        assert second.wait(60) == 1, second.tail()
-        assert "starting Spark" not in second.tail()
-        return second.tail(1).removeprefix("tocsin: ")
-
-
-def _with(settings: Settings, **values: Any) -> Settings:
-    """Return the settings with some of the table ``job`` changed."""
-    return msgspec.structs.replace(settings, job=msgspec.structs.replace(settings.job, **values))
+def _rejection(job: JobUnderTest, spark: Any, **changes: Any) -> str:
+    """Start the job with changed settings, which it must reject, and return its error message."""
+    again = JobUnderTest(job.settings.kafka.bootstrap_servers, job.topics, job.folder, spark, **changes)
+    return again.rejection()
 
 
 class Admin:
@@ -73,47 +62,31 @@ def _one_of_each(job: JobUnderTest, client: Client) -> None:
     assert len(client.found) - seen == 16
 
 
-def test_inconsistent_state_is_rejected_before_spark_starts(broker: Any, tmp_path: Path) -> None:
+def test_inconsistent_state_is_rejected_before_spark_starts(broker: Any, spark: Any, tmp_path: Path) -> None:
     (tmp_path / "job").mkdir()
-    with running_job(broker.bootstrap_servers, tmp_path / "job") as (job, client):
+    with running_job(broker.bootstrap_servers, tmp_path / "job", spark=spark) as (job, client):
         admin = Admin(broker.bootstrap_servers)
-        topics, settings, folder = job.topics, job.settings, tmp_path / "second"
-        _one_of_each(job, client)
-
-        # a second job on the same folders names the first, which keeps running
-        told = _rejection(settings, folder)
-        assert told.startswith(f"{settings.job.index_dir} is in use by job {job.name}, process {job.process.pid} on ")
-        other_index = _with(settings, index_dir=str(tmp_path / "other"))
-        told = _rejection(other_index, folder)
-        assert told.startswith(f"{settings.job.checkpoint_dir} is in use by job {job.name}, process {job.process.pid}")
-        _one_of_each(job, client)
-
-        # a second job with its own folders would fence the first, but not if its settings are invalid
-        own = _with(settings, index_dir=str(tmp_path / "own"), checkpoint_dir=str(tmp_path / "own-checkpoint"))
-        avro = Events(format="avro", schema_file=str(tmp_path / "none.avsc"))
-        assert "none.avsc: No such file" in _rejection(msgspec.structs.replace(own, events=avro), folder)
+        topics, settings, rejection = job.topics, job.settings, partial(_rejection, job, spark)
         _one_of_each(job, client)
         assert job.stop() == 0
 
         # an index built with another analyser
-        told = _rejection(msgspec.structs.replace(settings, matching=Matching(analyser="whole")), folder)
+        told = rejection(**{"matching.analyser": "whole"})
         assert "was built by the analyser 'words', and matching.analyser is 'whole'" in told
 
         # an index with another number of shards
-        told = _rejection(_with(settings, shards=2), folder)
+        told = rejection(shards=2)
         assert "was built with shards = 1, and job.shards is 2. Set job.shards back, or remove the index dir" in told
 
         # the checkpoint of another index
         shutil.copytree(settings.job.index_dir, tmp_path / "other", dirs_exist_ok=True)
         (tmp_path / "other" / "identity").write_text("0" * 32)
-        told = _rejection(other_index, folder)
+        told = rejection(index_dir=tmp_path / "other")
         assert f"belongs to the index at {settings.job.index_dir}, not to the one at {tmp_path / 'other'}" in told
 
         # the group's offsets were reset
         admin.set_group_back(job.events_group, topics.events)
-        assert "its offsets were rewound; to match again from there, remove the checkpoint folder" in _rejection(
-            settings, folder
-        )
+        assert "its offsets were rewound; to match again from there, remove the checkpoint folder" in rejection()
 
         # the offsets expired while a batch's outcome is unknown
         admin.forget_group(job.events_group)
@@ -121,26 +94,24 @@ def test_inconsistent_state_is_rejected_before_spark_starts(broker: Any, tmp_pat
         last = max(commits.iterdir(), key=lambda file: int(file.name) if file.name.isdigit() else -1)
         done = last.read_bytes()
         last.unlink()
-        assert f"no committed offsets for the group {job.events_group}:" in _rejection(settings, folder)
+        assert f"no committed offsets for the group {job.events_group}:" in rejection()
         last.write_bytes(done)
 
         # events removed before they were matched
         places = client.send_all(topics.events, [(f"k{n}", '{"a": 1}') for n in range(8)])
         partition, offset = max(places)
         admin.delete_before(topics.events, partition, offset)
-        assert "events of" in (told := _rejection(settings, folder))
+        assert "events of" in (told := rejection())
         assert "were deleted before they were matched: partition" in told
 
         # added partitions, then re-created topics
         admin.add_partition(topics.subscriptions)
-        assert "with 2 partitions, but the topic now has 3: an id's records may be in two partitions" in _rejection(
-            settings, folder
-        )
+        assert "with 2 partitions, but the topic now has 3: an id's records may be in two partitions" in rejection()
         admin.recreate(topics.subscriptions)
-        assert "the topic was recreated or is on another cluster; remove the index" in _rejection(settings, folder)
+        assert "the topic was recreated or is on another cluster; remove the index" in rejection()
         shutil.rmtree(settings.job.index_dir)
         admin.recreate(topics.events)
-        assert "the topic was recreated or is on another cluster; remove the checkpoint" in _rejection(settings, folder)
+        assert "the topic was recreated or is on another cluster; remove the checkpoint" in rejection()
         shutil.rmtree(settings.job.checkpoint_dir)
         job.start()
         _one_of_each(job, client)

@@ -9,27 +9,35 @@ from typing import Any
 import pytest
 
 from tests.e2e.exchange import Exchange
-from tests.e2e.harness import running_job
+from tests.e2e.harness import JobUnderTest, Topics, started
 from tests.support.index.object_server import object_server
 from tocsin.index.segments.manifest import latest, versions
 from tocsin.index.storage import files
+from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.index.storage.directory import IndexDirectory
+from tocsin.stream.jvm.jars import connector_jars
 
 pytest.importorskip("obstore")
 
 
 def test_a_job_keeps_its_index_in_an_object_store_and_rebuilds_it(
-    broker: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    broker: Any, spark_or_none: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store = tmp_path / "store"
     store.mkdir()
+    cache = tmp_path / "cache"
+    cache.mkdir()
+    (cache / "jars").symlink_to(connector_jars()[0].parent)
     with object_server(store) as server:
-        for name, value in (server.environment | {"TOCSIN_CACHE_DIR": str(tmp_path / "cache")}).items():
+        environment = server.environment | {CACHE_VARIABLE: str(cache)}
+        for name, value in environment.items():
             monkeypatch.setenv(name, value)
         url = "s3://tocsin-job/flights/index"
         layout = IndexDirectory.of(url)
         files.write_new(layout.root / "first", [b""])  # creates the bucket
-        with running_job(broker.bootstrap_servers, tmp_path, index_dir=url) as (job, client):
+        job = JobUnderTest(broker.bootstrap_servers, Topics(), tmp_path, spark_or_none, index_dir=url)
+        job.environment = environment
+        with started(job, broker.bootstrap_servers) as client:
             exchange = Exchange(job, client)
             exchange.publish()
             exchange.check()

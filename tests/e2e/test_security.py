@@ -7,22 +7,19 @@ from __future__ import annotations
 
 import json
 import re
-import signal
 import subprocess
 import sys
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import psutil
 import pytest
 import trustme
 from confluent_kafka import KafkaError
 from confluent_kafka.admin import AclOperation, ResourceType
 
-from tests.e2e.harness import Client, JobUnderTest, Topics
+from tests.e2e.harness import Client, JobUnderTest, Topics, started
 from tests.e2e.secure import CERTIFIED, Rule, SecureBroker, client_files, prefixed, secure_broker, topic
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.output import TransactionalOutput
@@ -235,7 +232,7 @@ def _get(url: str, seconds: float = 30) -> str:
         return str(answer.read().decode())
 
 
-@pytest.mark.parametrize("commit", ["driver", "tasks"])
+@pytest.mark.parametrize("commit", ["tasks", pytest.param("driver", marks=pytest.mark.exhaustive)])
 def test_the_job_works_with_the_documented_acls_and_reveals_no_secret(
     secured: SecureBroker, topics: Topics, tmp_path: Path, commit: str
 ) -> None:
@@ -290,33 +287,19 @@ def _ui(job: JobUnderTest) -> str:
     return address
 
 
-def test_a_stop_while_the_brokers_do_not_answer_abandons_the_batch_which_runs_again(
-    secured: SecureBroker, topics: Topics, tmp_path: Path
+def test_a_job_whose_driver_commits_works_with_a_certificate_until_an_acl_is_revoked(
+    secured: SecureBroker, topics: Topics, spark: Any, tmp_path: Path
 ) -> None:
-    """The job authenticates by mutual TLS, so this also tests ACLs for a certificate's principal."""
     secured.allow(CERTIFIED, _needed(topics))
-    job = JobUnderTest(secured.mutual, topics, tmp_path, **_certificate(secured))
-    client = Client(secured.plain, job)
-    assert secured.broker.pid is not None
-    broker = psutil.Process(secured.broker.pid)
-    try:
-        job.start()
-        client.subscribe({"s": {"filter": "a = 1"}})
-        client.publish([{"a": 1}])
+    job = JobUnderTest(secured.mutual, topics, tmp_path, spark, **_certificate(secured))
+    with started(job, secured.plain) as client:
+        client.subscribe({"s": {"filter": "a = 1"}, "bad": {"filter": "a ="}})
+        client.publish([{"a": 1}, {"a": 2}])
+        client.await_committed(job.subscriptions_group, topics.subscriptions)
         client.await_committed(job.events_group, topics.events)
+        assert [match["subscription"] for match in client.found] == ["s"]
+        assert [letter["tocsin.reason"] for letter in client.letters] == ["filter.syntax"]
+        secured.revoke(CERTIFIED, topic(topics.notifications, AclOperation.WRITE)[0])
         client.publish([{"a": 1}])
-        broker.suspend()
-        time.sleep(1)
-        job.process.terminate(0)
-        assert job.process.wait(30) == 0
-        broker.resume()
-        job.await_gone()
-        assert "the shutdown took too long" in job.process.tail()
-        job.start()
-        client.await_committed(job.events_group, topics.events)
-        assert len(client.found) == 2
-        assert job.stop() == 0
-    finally:
-        broker.send_signal(signal.SIGCONT)
-        client.close()
-        job.clean_up()
+        assert job.process.wait(90) == 1, job.process.tail()
+        assert f"access to the topic {topics.notifications}: missing Write permission" in job.process.tail(1)

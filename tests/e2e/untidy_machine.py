@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import pyspark
 
 import tocsin
-from tests.e2e.harness import Client, JobUnderTest, Topics
+from tests.e2e.harness import Client, JobUnderTest, Topics, started
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.stream.jvm.jars import connector_jars
 
@@ -34,12 +34,8 @@ def untidy_job(bootstrap: str, parent: Path, **settings: Any) -> Iterator[tuple[
     job.environment = _installation(folder) | _leftovers(folder / "other")
     (folder / "venv").symlink_to(sys.prefix)
     job.process.command[0] = str(folder / "venv" / Path(sys.executable).relative_to(sys.prefix))
-    try:
-        job.start()
-        with closing(Client(bootstrap, job)) as client:
-            yield job, client
-    finally:
-        job.clean_up()
+    with started(job, bootstrap) as client:
+        yield job, client
 
 
 def _installation(folder: Path) -> dict[str, str]:

@@ -1,0 +1,174 @@
+"""Runs the job's driver in a thread, on the tests' Spark session, so that a restart needs no new JVM.
+
+Recovery, the startup checks, the queries, the checkpoints and the workers are the real ones. There is no merge process,
+no signal handler and no deadline for the shutdown, and the ``[spark]`` table has no effect.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import threading
+import traceback
+from pathlib import Path
+
+import psutil
+import pytest
+
+from benchmarks.support import processes
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.commit import failpoints
+from tocsin.stream.common.stop import StopRequest
+from tocsin.stream.driver import job
+from tocsin.stream.driver.compactor import Compactor
+from tocsin.stream.driver.job_process import JobProcess
+from tocsin.stream.monitoring import reporter
+
+SPARK_START = "spark.start"
+"""An additional failpoint, between the startup checks and the first query."""
+
+PATIENCE = 150.0
+
+
+class Killed(TocsinError):
+    """Stands in for SIGKILL. The batch ends at the failpoint, and an open transaction stays open."""
+
+
+class JobThread(JobProcess):
+    """Has the interface of `JobProcess`. Only one can run at a time, because it patches the job's modules."""
+
+    pid = -1  # no process belongs to this job
+
+    def __init__(self, settings, folder, spark):
+        super().__init__(settings, folder)
+        self._settings = settings
+        self._spark = spark
+        self._thread = None
+        self._code = None
+        self._ready = self._killed = False
+        self._stop_requested = threading.Event()
+        self._resumed = threading.Event()
+        self._variables = {}
+        self.paused = False
+
+    @property
+    def ready(self):
+        return self._ready
+
+    def start(self, **environment):
+        """Start the driver; the workers receive the variables."""
+        assert self._thread is None or not self._thread.is_alive(), "the job is running"
+        self._failpoint = Path(environment.pop(failpoints.VARIABLE))
+        self._variables = environment
+        self._code, self._ready, self._killed = None, False, False
+        self._stop_requested.clear()
+        self.log.touch()
+        _kill(self.workers())  # they cache segments and schemas, which a restart must not find
+        self._thread = threading.Thread(target=self._run, name="job", daemon=True)
+        self._thread.start()
+
+    def workers(self):
+        """Return the session's Python workers, without their daemons."""
+        return [worker for daemon in self._daemons() for worker in processes.children_of(daemon)]
+
+    def resume(self):
+        self._resumed.set()
+
+    def check(self):
+        if self._code is not None:
+            raise TocsinError(f"the job exited unexpectedly with code {self._code}; its log ends with:\n{self.tail()}")
+
+    def terminate(self, seconds):
+        self._stop_requested.set()
+        return self.wait(seconds)
+
+    def wait(self, seconds):
+        self._thread.join(seconds)
+        return None if self._thread.is_alive() else self._code
+
+    def stop(self, seconds=PATIENCE):
+        self.resume()
+        assert self.terminate(seconds) is not None, f"the job does not stop; its log ends with:\n{self.tail()}"
+        if self._variables:  # Spark starts a daemon for each set of variables
+            _kill([daemon for daemon in self._daemons() if self._variables.items() <= daemon.environ().items()])
+
+    def _daemons(self):
+        jvm = psutil.Process(self._spark.sparkContext._gateway.proc.pid)
+        return [child for child in jvm.children() if "-m tocsin.stream.spark.daemon" in processes.command_of(child)]
+
+    def _run(self):
+        mask, code = os.umask(0o077), 1
+        try:
+            with pytest.MonkeyPatch.context() as patch:
+                self._patch(patch)
+                code = job.run(self._settings)
+        except TocsinError as error:
+            self._write(f"tocsin: {error}")
+        except BaseException:
+            self._write(traceback.format_exc())
+        finally:
+            os.umask(mask)
+            self._code = -signal.SIGKILL if self._killed else code
+
+    def _patch(self, patch):
+        patch.setattr(job, "spark_session", self._session)
+        patch.setattr(job, "StopRequest", lambda *_: _Stop(self._stop_requested))
+        patch.setattr(Compactor, "keep_running", lambda _: None)
+        patch.setattr(reporter, "write_error_line", self._write)
+        patch.setattr(failpoints, "reach", self._reach)
+        patch.setattr(self._spark, "stop", lambda: None)
+        for name, value in self._variables.items():
+            patch.setitem(self._spark.sparkContext.environment, name, value)
+
+    def _session(self, _):
+        self._reach(SPARK_START)
+        return self._spark
+
+    def _write(self, line):
+        with self.log.open("a", encoding="utf-8") as log:
+            print(line, file=log)
+        self._ready |= "ready: matching events" in line
+
+    def _reach(self, place):
+        """Act on the armed failpoint. After a kill, the other query ends at its next failpoint too."""
+        armed, _, name = _read(self._failpoint).partition(":")
+        if armed == place:
+            self._failpoint.unlink()
+            if name == "SIGSTOP":
+                self._resumed.clear()
+                self.paused = True
+                self._resumed.wait()
+                self.paused = False
+            else:
+                self._killed = True
+        if self._killed:
+            raise Killed(f"killed at {place}")
+
+
+class _Stop(StopRequest):
+    """A stop request that leaves the process's signals alone and never exits it."""
+
+    def __init__(self, requested):
+        super().__init__(print)
+        self._requested = requested
+
+    def install_signal_handlers(self):
+        pass
+
+    def begin(self, error=None):
+        self._requested.set()
+
+    def left_for_batches(self):
+        return PATIENCE  # no batch may outlive its job
+
+
+def _read(file):
+    try:
+        return file.read_text()
+    except FileNotFoundError:
+        return ""
+
+
+def _kill(victims):
+    processes.kill(victims)
+    psutil.wait_procs(victims, PATIENCE)
