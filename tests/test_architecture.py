@@ -57,7 +57,7 @@ def lines(page: Path) -> Iterator[str]:
 
 def commands(text: str) -> Iterator[list[str]]:
     """Yield the arguments of each call of tocsin in a line of shell, whichever place of a pipe it has."""
-    words = shlex.split(text.removesuffix("\\"), comments=True)
+    words = shlex.split(text, comments=True)
     for start in (i for i, word in enumerate(words) if word == "tocsin"):
         if start and words[start - 1] not in ("|", "&&", ";"):
             continue

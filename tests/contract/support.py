@@ -172,10 +172,13 @@ def expected(population: Sequence[Subscription], happened: Sequence[Event], dead
     """Return the oracle's top-k matches for each event."""
     deleted = set(dead)
     answer: list[Row] = []
-    for e, event in enumerate(happened):
-        scored = [(match_subscription(s, event), o) for o, s in enumerate(population) if o not in deleted]
-        found = sorted((-points, ordinal) for points, ordinal in scored if points is not None)
-        answer += [(e, ordinal, -negated) for negated, ordinal in found[: event.top]]
+    ranked = {}  # by identity, because many tests repeat a few events, and equal events may differ as 1 and True do
+    events = list(happened)  # keeps each alive, so that no id is reused
+    for e, event in enumerate(events):
+        if id(event) not in ranked:
+            scored = [(match_subscription(s, event), o) for o, s in enumerate(population) if o not in deleted]
+            ranked[id(event)] = sorted((-points, ordinal) for points, ordinal in scored if points is not None)
+        answer += [(e, ordinal, -negated) for negated, ordinal in ranked[id(event)][: event.top]]
     return answer
 
 

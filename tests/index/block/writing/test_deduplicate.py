@@ -124,7 +124,7 @@ def test_the_top_k_of_many_duplicates_agree_with_the_oracle(top: int, plain: boo
     kinds += [Or((In("b", (1,)), In("a", (1,), (0.5,)))), And((In("a", (1,)), In("b", (1,))))]
     population = numbered([kinds[i % 7 % 5] for i in range(700)])
     weights = {} if plain else {"a": (2.0,), "b": (-1.0,)}
-    sample_events = [Event({"a": (1,), "b": (i % 2,)}, weights, top or None) for i in range(66)]
+    sample_events = [Event({"a": (1,), "b": (b,)}, weights, top or None) for b in (0, 1)] * 33
     deleted = set(range(40)) | set(range(100, 700, 3))
     matcher = BlockEngine().open(BlockEngine().build(population))
     assert len(matcher.postings.record_owner) == 5
