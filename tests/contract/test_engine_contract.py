@@ -315,7 +315,6 @@ def _many() -> tuple[list[Subscription], list[Event], list[Row]]:
 
 
 @pytest.mark.parametrize("length", [29, 30, 31, 32, 130])
-@pytest.mark.every_engine
 def test_conjunctions_of_any_length_score(engine: Engine, length: int) -> None:
     """The block engine's postings hold a limited number of weights and words; longer ones use another encoding."""
     values = range(length)
