@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Iterator
 
@@ -105,6 +106,7 @@ class Acceptance:
                 waited = time.monotonic() - began
                 time.sleep(deadline.left(min(PAUSE_SECONDS + waited / 20, MAX_PAUSE_SECONDS)))
                 if waited >= seconds or deadline.has_passed():
+                    seconds = min(seconds, math.ceil(time.monotonic() - began))  # the deadline can come first
                     raise WaitTimeout(
                         f"the change is in {self._topics.subscriptions}, but the job "
                         f"{self._connection.settings.job.name} has not indexed it within {seconds:g} s; check with "

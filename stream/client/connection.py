@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
@@ -49,7 +50,10 @@ class Connection:
 
     def _create_producer(self) -> Producer:
         timeouts = {"message.timeout.ms": int(ACKNOWLEDGE_SECONDS * 1000), "linger.ms": 5}
-        return Producer(clients.producer(self.settings) | timeouts)
+        producer = Producer(clients.producer(self.settings) | timeouts)
+        with suppress(KafkaException):  # without a connection, the first record would wait a second for its metadata
+            producer.list_topics(timeout=clients.request_seconds())
+        return producer
 
     def has_topic(self, topic: str) -> bool:
         """Return whether a topic exists and is visible. It lists all topics, because asking for one can create it."""

@@ -69,7 +69,7 @@ class TopicReader(Closeable):
         isolation = {"isolation.level": "read_uncommitted"} if uncommitted else {}
         configuration = clients.reader(settings, from_beginning=True) | isolation
         self._reader = PartitionReader(configuration, {key: at or OFFSET_BEGINNING for key, at in first.items()})
-        self._watch = TopicWatch(connection, self._topics)
+        self._watch = TopicWatch(settings, self._topics)
 
     @property
     def at_end(self) -> bool:

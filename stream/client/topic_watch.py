@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Sequence
-from concurrent.futures import Future
-from typing import Any
 
-from confluent_kafka import KafkaError, KafkaException, TopicCollection
+from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka.admin import AdminClient, TopicMetadata
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.client.connection import Connection
+from tocsin.stream.config.settings import Settings
+from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey
 from tocsin.stream.kafka.errors import unreachable_error
 
@@ -21,7 +22,7 @@ OUTAGE_SECONDS = 5.0
 
 
 class TopicWatch:
-    """Describes topics at intervals. The first must exist, and the others may appear later.
+    """Fetches the metadata of topics at intervals. The first must exist, and the others may appear later.
 
     Attributes
     ----------
@@ -29,11 +30,13 @@ class TopicWatch:
         Says so while the brokers do not answer, and is otherwise None.
     """
 
-    def __init__(self, connection: Connection, topics: Sequence[str]) -> None:
+    def __init__(self, settings: Settings, topics: Sequence[str]) -> None:
         self.outage: TocsinError | None = None
-        self._connection = connection
+        self._settings = settings
         self._topics = list(topics)
-        self._answers: dict[str, Future[Any]] = {}
+        self._admin: AdminClient | None = None
+        self._request: threading.Thread | None = None
+        self._answer: list[TopicMetadata] | KafkaException = []
         self._asked_at = time.monotonic()
         self._failing_since: dict[bool, float] = {}  # by whether the failure is a missing topic
 
@@ -45,31 +48,33 @@ class TopicWatch:
         TocsinError
             The first topic was deleted.
         """
-        if not self._answers:
-            if time.monotonic() >= self._asked_at + INTERVAL_SECONDS:
-                self._ask()
+        if self._request is None and time.monotonic() >= self._asked_at + INTERVAL_SECONDS:
+            self._asked_at, self._request = time.monotonic(), threading.Thread(target=self._ask, daemon=True)
+            self._request.start()
+        if self._request is None or self._request.is_alive():
             return []
-        if not all(answer.done() for answer in self._answers.values()):
+        self._request = None
+        if isinstance(self._answer, KafkaException):
+            self._check(self._answer)
             return []
-        answers, self._answers = self._answers, {}
-        self._check(answers[self._topics[0]].exception())
-        found = {topic: answer.result() for topic, answer in answers.items() if answer.exception() is None}
-        return [(topic, partition.id) for topic in found for partition in found[topic].partitions]
+        self.outage, self._failing_since = None, {}
+        return [(found.topic or "", partition) for found in self._answer for partition in found.partitions]
 
     def _ask(self) -> None:
-        topics, self._asked_at = TopicCollection(self._topics), time.monotonic()
-        self._answers = self._connection.metadata().ask(
-            lambda admin: admin.describe_topics(topics, request_timeout=OUTAGE_SECONDS), self._topics[0]
-        )
+        """Run on a thread. ``describe_topics`` would need none, but it spins while the brokers are down."""
+        try:
+            if self._admin is None:
+                self._admin = AdminClient(clients.common(self._settings) | {"allow.auto.create.topics": False})
+            found = [self._admin.list_topics(topic, OUTAGE_SECONDS).topics[topic] for topic in self._topics]
+            self._answer = found if found[0].error is None else KafkaException(found[0].error)
+        except KafkaException as error:
+            self._answer = error
 
-    def _check(self, error: BaseException | None) -> None:
-        if not isinstance(error, KafkaException):
-            self.outage, self._failing_since = None, {}
-            return
+    def _check(self, error: KafkaException) -> None:
         is_missing = error.args[0].code() == KafkaError.UNKNOWN_TOPIC_OR_PART
         since = self._failing_since.get(is_missing, self._asked_at)
         self._failing_since = {is_missing: since}
         if is_missing and self._asked_at >= since + OUTAGE_SECONDS:
             raise TocsinError(f"cannot read {self._topics[0]}: the topic was deleted; start reading again")
         if not is_missing and time.monotonic() >= since + OUTAGE_SECONDS:
-            self.outage = self.outage or unreachable_error(self._connection.settings, error)
+            self.outage = self.outage or unreachable_error(self._settings, error)

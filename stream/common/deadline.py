@@ -12,35 +12,49 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
 
 from tocsin.schemas.errors import TocsinError
 
 
-@dataclass
-class _Deadline:
-    end: float
+class Deadline:
+    """A moment, or that of the enclosing deadline if it is earlier."""
+
+    def __init__(self, seconds: float = math.inf, outer: Deadline | None = None) -> None:
+        self._end = time.monotonic() + seconds
+        self._outer = outer
+
+    def left(self) -> float:
+        """Return the seconds until the deadline; 0 if it has passed."""
+        own = max(0.0, self._end - time.monotonic())
+        return own if self._outer is None else min(own, self._outer.left())
+
+    def expire(self) -> None:
+        """Move the deadline to now. Any thread can call this."""
+        self._end = -math.inf
 
 
-_current: ContextVar[_Deadline | None] = ContextVar("deadline", default=None)
+_current: ContextVar[Deadline | None] = ContextVar("deadline", default=None)
 
 
 @contextmanager
-def within(seconds: float) -> Iterator[None]:
-    """Limit the waits of a block. A thread that inherits the limit and outlives the block has no time left."""
-    deadline = _Deadline(time.monotonic() + left(seconds))
+def within(seconds: float, outer: Deadline | None = None) -> Iterator[None]:
+    """Limit the waits of a block. A thread that inherits the limit and outlives the block has no time left.
+
+    ``outer`` is by default the deadline of the enclosing block.
+    """
+    deadline = Deadline(seconds, outer or _current.get())
     token = _current.set(deadline)
     try:
         yield
     finally:
-        deadline.end = -math.inf
+        deadline.expire()
         _current.reset(token)
 
 
 def left(most: float = math.inf) -> float:
     """Return the seconds until the deadline, between 0 and ``most``."""
     deadline = _current.get()
-    return most if deadline is None else max(0.0, min(most, deadline.end - time.monotonic()))
+    return most if deadline is None else min(most, deadline.left())
 
 
 def has_passed() -> bool:

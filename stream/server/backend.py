@@ -72,6 +72,7 @@ class Backend:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
+        self.lifetime = deadline.Deadline()  # expires when the server stops
         self.client = Client(settings=settings)
         self.feed = Feed(self.client)
         self.status = Cached(partial(status_of, settings), STATUS_SECONDS)
@@ -89,7 +90,7 @@ class Backend:
         return deadline.holding(self._previews, "other previews")
 
     def _take_sample(self) -> Sample:
-        with deadline.within(SAMPLING_SECONDS):
+        with deadline.within(SAMPLING_SECONDS, self.lifetime):
             return sample_of_topic(self.settings, SAMPLE_SIZE)
 
     def matcher(self) -> Matcher:

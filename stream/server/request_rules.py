@@ -41,7 +41,8 @@ async def _apply(request: Request, timeout: Annotated[float | None, TIMEOUT] = N
     seconds = max(MIN_SECONDS, timeout or (GET_SECONDS if request.method == "GET" else OTHER_SECONDS))
     # With the default of 40 threads, further requests would queue behind those that wait.
     current_default_thread_limiter().total_tokens = 2 * MAX_REQUESTS
-    with _admitted(request), deadline.within(seconds):
+    lifetime = request.app.state.backend.lifetime
+    with _admitted(request), deadline.within(seconds, lifetime):
         try:
             async with asyncio.timeout(seconds + GRACE_SECONDS) as limit:
                 yield
@@ -52,6 +53,10 @@ async def _apply(request: Request, timeout: Annotated[float | None, TIMEOUT] = N
                 f"the request did not finish within {seconds:g} s, and what it has sent to Kafka may still take "
                 f"effect; check 'tocsin status', or allow a longer timeout"
             ) from None
+        except asyncio.CancelledError:  # Uvicorn's way to end a request at shutdown, which would log a stack trace
+            if lifetime.left():
+                raise
+            raise TocsinError("the server is stopping; send the request again") from None
 
 
 # The scope ends before the response is sent, so the time limit does not end a stream.

@@ -128,6 +128,7 @@ class Server:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._server.should_exit = True
+        self._backend.lifetime.expire()
         self._backend.feed.close()
         self._thread.join(STOP_SECONDS + 1)
         with suppress(TocsinError), deadline.within(1):  # an abandoned request may still be using the client

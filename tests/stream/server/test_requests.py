@@ -120,6 +120,20 @@ def test_a_route_that_hangs_is_abandoned_and_leaves_room_for_others(api, monkeyp
     assert api("POST", "/api/preview", "").status == 422
 
 
+def test_stopping_answers_the_requests_that_wait(overrides, monkeypatch):
+    entered, released = threading.Event(), threading.Event()
+    monkeypatch.setattr(Backend, "matcher", lambda _: (entered.set(), released.wait(PATIENCE), 1 / 0))
+    monkeypatch.setattr(server, "STOP_SECONDS", 0.1)
+    with ThreadPoolExecutor(1) as pool:
+        with served(load_settings(None, overrides, {})) as api:
+            waiting = pool.submit(api, "POST", "/api/match?timeout=120", EVENT)
+            assert entered.wait(PATIENCE)
+        try:
+            assert waiting.result().error == (503, "unavailable")
+        finally:
+            released.set()
+
+
 def test_silent_connections_make_room_for_a_request(api, monkeypatch):
     monkeypatch.setattr(server, "MAX_CONNECTIONS", 8)
     monkeypatch.setattr(server, "HEADER_SECONDS", 2 * PATIENCE)
