@@ -20,6 +20,9 @@ from tocsin.stream.common import deadline
 from tocsin.stream.server.wire import RequestError
 
 GET_SECONDS, OTHER_SECONDS = 10.0, 30.0
+ROUTE_SECONDS = {"/api/match": 120.0}
+"""Exceptions to these default time limits. The first match may have to compile the kernels."""
+
 MIN_SECONDS = 1.0
 """With a shorter timeout, a change should still reach the brokers."""
 
@@ -32,13 +35,14 @@ MAX_REQUESTS = 400
 MAX_CHANGES = 320
 """Changes wait while the job is stopped, and must leave room for the routes that do not need it."""
 
-TIMEOUT = Query(gt=0, le=120, description="The time limit in seconds. Default: 10 for GET, and otherwise 30.")
+TIMEOUT = Query(gt=0, le=120, description="The time limit in seconds. Default: 10 for GET, 120 for match, else 30.")
 
 
 async def _apply(request: Request, timeout: Annotated[float | None, TIMEOUT] = None) -> AsyncIterator[None]:
     _check_encoding(request)
     _check_parameters(request)
-    seconds = max(MIN_SECONDS, timeout or (GET_SECONDS if request.method == "GET" else OTHER_SECONDS))
+    default = ROUTE_SECONDS.get(request.scope["path"], GET_SECONDS if request.method == "GET" else OTHER_SECONDS)
+    seconds = max(MIN_SECONDS, timeout or default)
     # With the default of 40 threads, further requests would queue behind those that wait.
     current_default_thread_limiter().total_tokens = 2 * MAX_REQUESTS
     lifetime = request.app.state.backend.lifetime

@@ -17,6 +17,7 @@ import pytest
 from tests.support.stream.console import TOCSIN, in_process
 from tests.support.stream.index_commands import EVENT
 from tests.support.stream.served import PATIENCE, TOKEN, Api, served
+from tocsin import Matcher
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.server import guard, request_rules, server
 from tocsin.stream.server.app import CONSOLE, ENVELOPE_BYTES
@@ -28,6 +29,7 @@ LIMIT = RECORD_BYTES + ENVELOPE_BYTES
 
 @pytest.fixture(scope="module")
 def overrides(index):
+    Matcher.open(index).match(EVENT)  # on a busy machine, compiling could exceed a request's time limit
     with socket.socket() as no_broker:
         no_broker.bind(("127.0.0.1", 0))
         servers = f"kafka.bootstrap_servers=127.0.0.1:{no_broker.getsockname()[1]}"
