@@ -19,14 +19,18 @@ def assert_survives(kinds, folder, commit, shards=1):
     assert report.total.right > 1_000
 
 
-def test_committing_tasks_survive_one_fault_of_each_kind(tmp_path):
+def test_a_committing_driver_survives_faults_of_the_workers_the_broker_and_the_disk(tmp_path):
     """The chains of kills in tests/e2e cover the other restarts."""
-    assert_survives(FAULTS.keys() - RESTARTS | {"driver asleep", DISK}, tmp_path, "tasks")
+    assert_survives(FAULTS.keys() - RESTARTS - {*TASK_FAULTS, *ATTEMPT_FAULTS} | {DISK}, tmp_path, "driver")
+
+
+def test_committing_tasks_survive_faults_of_their_attempts_and_a_takeover(tmp_path):
+    assert_survives({*TASK_FAULTS, *ATTEMPT_FAULTS, "connections reset", "driver asleep"}, tmp_path, "tasks")
 
 
 @pytest.mark.exhaustive
-def test_a_committing_driver_survives_one_fault_of_each_kind(tmp_path):
-    assert_survives(FAULTS.keys() - set(TASK_FAULTS), tmp_path, "driver")
+def test_a_committing_driver_survives_the_other_faults(tmp_path):
+    assert_survives(RESTARTS - {DISK} | ATTEMPT_FAULTS.keys(), tmp_path, "driver")
 
 
 @pytest.mark.exhaustive
