@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
@@ -14,7 +15,7 @@ from tocsin.stream.client.topic_watch import TopicWatch
 from tocsin.stream.common.offsets import Offsets, covers
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.errors import as_acl_error
+from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
 from tocsin.stream.kafka.ranges import PartitionReader
 from tocsin.stream.workers.entries import Entry, write_entry
 
@@ -44,7 +45,8 @@ class TopicReader(Closeable):
     uncommitted
         Also read the records of open and aborted transactions.
     others
-        Further topics for `read`. One that is missing or hidden is read once it appears.
+        Further topics for `read`. One that is missing or hidden is read once it appears, and one that may not be
+        read causes a warning.
     """
 
     def __init__(
@@ -68,7 +70,8 @@ class TopicReader(Closeable):
         first = dict.fromkeys(ends, 0) | _positions(topic, start or {}) if from_beginning else ends
         isolation = {"isolation.level": "read_uncommitted"} if uncommitted else {}
         configuration = clients.reader(settings, from_beginning=True) | isolation
-        self._reader = PartitionReader(configuration, {key: at or OFFSET_BEGINNING for key, at in first.items()})
+        positions = {key: at or OFFSET_BEGINNING for key, at in first.items()}
+        self._reader = PartitionReader(configuration, positions, optional=others)
         self._watch = TopicWatch(settings, self._topics)
 
     @property
@@ -90,6 +93,9 @@ class TopicReader(Closeable):
             The consumer reported an error that cannot be retried, or the topic was deleted.
         """
         self._reader.add({key: OFFSET_BEGINNING for key in self._watch.poll() if key not in self._reader.positions})
+        while self._reader.denied:
+            denied = missing_acl_error(self._settings, "Read", "topic", self._reader.denied.pop())
+            warnings.warn(f"the records of one topic are left out: {denied}", RuntimeWarning, stacklevel=1)
         with explained_errors(self._settings, self._topics):
             return self._reader.poll(seconds, MAX_POLL_RECORDS)
 
@@ -106,7 +112,8 @@ class TopicReader(Closeable):
             yield from self._reader.read_to(goal, STALL_SECONDS, MAX_POLL_RECORDS)
 
     def close(self) -> None:
-        """Close the consumer."""
+        """Close the connections."""
+        self._watch.close()
         self._reader.close()
 
 

@@ -60,12 +60,17 @@ class TopicWatch:
         self.outage, self._failing_since = None, {}
         return [(found.topic or "", partition) for found in self._answer for partition in found.partitions]
 
+    def close(self) -> None:
+        """Disconnect, as soon as a request in progress has ended."""
+        self._admin = None
+
     def _ask(self) -> None:
         """Run on a thread. ``describe_topics`` would need none, but it spins while the brokers are down."""
         try:
-            if self._admin is None:
-                self._admin = AdminClient(clients.common(self._settings) | {"allow.auto.create.topics": False})
-            found = [self._admin.list_topics(topic, OUTAGE_SECONDS).topics[topic] for topic in self._topics]
+            if (admin := self._admin) is None:
+                admin = self._admin = AdminClient(clients.common(self._settings) | {"allow.auto.create.topics": False})
+            admin.poll(0)  # or its errors and log lines would pile up
+            found = [admin.list_topics(topic, OUTAGE_SECONDS).topics[topic] for topic in self._topics]
             self._answer = found if found[0].error is None else KafkaException(found[0].error)
         except KafkaException as error:
             self._answer = error

@@ -9,7 +9,7 @@ from confluent_kafka import Message
 
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.ranges import RECORDS_AT_ONCE, PartitionReader
+from tocsin.stream.kafka.ranges import RECORDS_AT_ONCE, RETRIED_ERRORS, PartitionReader
 
 
 class CommittedReader:
@@ -39,7 +39,7 @@ class CommittedReader:
 
     def poll(self, seconds: float) -> None:
         """Wait up to ``seconds`` for records and pass a bounded number of them to ``take``."""
-        records = self._reader.poll(seconds, RECORDS_AT_ONCE)
+        records = self._reader.poll(seconds, RECORDS_AT_ONCE, RETRIED_ERRORS)
         arrived = time.monotonic()
         for record in records:
             self._take(record, arrived)

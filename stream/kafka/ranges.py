@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing, suppress
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
@@ -30,6 +30,9 @@ RECOVERABLE_ERRORS = (
 )
 """The errors after which a consumer continues at the same offset. After others it can skip records, or never resume."""
 
+RETRIED_ERRORS = (*RECOVERABLE_ERRORS, KafkaError.UNKNOWN, KafkaError.INVALID_MSG)
+"""Adds a broker's failures to read its log. They skip nothing but can last, so they suit only reads with a timeout."""
+
 Positions = Mapping[PartitionKey, int]
 """An offset for each partition."""
 
@@ -46,15 +49,21 @@ class PartitionReader:
         From `clients.reader`. Its ``auto.offset.reset`` applies to an offset that is not in the partition.
     start
         The first offset of each partition, or ``OFFSET_BEGINNING``.
+    optional
+        Topics for which a missing permission is not an error. The consumer keeps trying to read them.
 
     Attributes
     ----------
     positions
         The next offset of each partition.
+    denied
+        The optional topics for which a permission was found missing.
     """
 
-    def __init__(self, configuration: clients.Configuration, start: Positions) -> None:
+    def __init__(self, configuration: clients.Configuration, start: Positions, optional: Collection[str] = ()) -> None:
         self.positions = dict(start)
+        self.denied: set[str] = set()
+        self._optional = optional
         self._last_error: KafkaError | None = None
         self._consumer = Consumer(configuration)
         self._consumer.assign([TopicPartition(*key, offset) for key, offset in start.items()])
@@ -68,13 +77,13 @@ class PartitionReader:
                 self._consumer.incremental_assign([TopicPartition(*key, offset) for key, offset in found.items()])
                 self.positions |= found
 
-    def poll(self, seconds: float, most: int) -> list[Message]:
+    def poll(self, seconds: float, most: int, tolerated: Collection[int] = RECOVERABLE_ERRORS) -> list[Message]:
         """Return about ``most`` records at most, as soon as any arrive. Wait no longer than ``seconds``.
 
         Raises
         ------
         KafkaException
-            The error is not one of `RECOVERABLE_ERRORS`.
+            The error is not one of ``tolerated``.
         """
         records = []
         for message in clients.poll_available(self._consumer, seconds, most):
@@ -85,7 +94,9 @@ class PartitionReader:
             elif error.code() == KafkaError._PARTITION_EOF:
                 # This offset is past the transaction markers, which are never delivered.
                 self.positions[key] = message.offset() or 0
-            elif error.fatal() or error.code() not in RECOVERABLE_ERRORS:
+            elif error.code() == KafkaError.TOPIC_AUTHORIZATION_FAILED and key[0] in self._optional:
+                self.denied.add(key[0])
+            elif error.fatal() or error.code() not in tolerated:
                 raise KafkaException(error)
             else:
                 self._last_error = error
@@ -103,13 +114,13 @@ class PartitionReader:
         TocsinError
             There was no progress for ``seconds``, or the caller's deadline has passed.
         KafkaException
-            As for `poll`.
+            The error is not one of `RETRIED_ERRORS`.
         """
         advanced_at = time.monotonic()
         while behind := self.behind(end):
             if deadline.has_passed():
                 raise self._timeout("", behind, end)
-            if records := self.poll(deadline.left(POLL_SECONDS), most):
+            if records := self.poll(deadline.left(POLL_SECONDS), most, RETRIED_ERRORS):
                 yield records
             if self.behind(end) != behind:
                 advanced_at = time.monotonic()

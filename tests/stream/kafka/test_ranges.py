@@ -29,7 +29,10 @@ def offsets(cluster, begin, end):
     return [record.offset() for batch in read_range(configuration, "t", 0, begin, end) for record in batch]
 
 
-@pytest.mark.parametrize("code", ["_TRANSPORT", "NOT_LEADER_FOR_PARTITION", "REQUEST_TIMED_OUT", "UNKNOWN_TOPIC_ID"])
+@pytest.mark.parametrize(
+    "code",
+    ["_TRANSPORT", "NOT_LEADER_FOR_PARTITION", "REQUEST_TIMED_OUT", "UNKNOWN_TOPIC_ID", "UNKNOWN", "INVALID_MSG"],
+)
 def test_a_transient_error_loses_nothing(cluster, code):
     cluster.fail(1, Request.FETCH, getattr(KafkaError, code))
     assert offsets(cluster, 1, 4) == [1, 2, 3]
