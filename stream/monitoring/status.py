@@ -237,27 +237,39 @@ def quantile(buckets: Iterable[tuple[float, float]], share: float) -> float | No
 def _groups(settings: Settings) -> list[GroupStatus]:
     clients.connect(settings, CONNECT_SECONDS)
     topics = settings.topics
-    groups = [(group_of(settings, EVENTS), topic) for topic in topics.event_topics]
-    groups.append((group_of(settings, SUBSCRIPTIONS), topics.subscriptions))
+    groups = {
+        group_of(settings, EVENTS): topics.event_topics,
+        group_of(settings, SUBSCRIPTIONS): [topics.subscriptions],
+    }
     with clients.BrokerMetadata(settings) as ends:
-        return [_group(ends, group, topic, _committed(settings, ends, group, topic)) for group, topic in groups]
+        return [
+            _group(ends, group, topic, committed)
+            for group, names in groups.items()
+            for topic, committed in _committed(settings, ends, group, names).items()
+        ]
 
 
-def _committed(settings: Settings, ends: clients.BrokerMetadata, group: str, topic: str) -> Offsets:
-    """Return a group's committed offsets.
+def _committed(
+    settings: Settings, ends: clients.BrokerMetadata, group: str, topics: Iterable[str]
+) -> dict[str, Offsets]:
+    """Return a group's committed offsets by topic. A connection for each topic could exceed `KAFKA_SECONDS`.
 
     This uses a consumer, because an admin request can crash the process on a cluster that never had a group
     (librdkafka issue 4605).
     """
-    partitions = range(ends.partitions(topic))
-    if not partitions:
-        return {}
     # Otherwise the open transaction of a killed job would hold the answer back, as if the brokers were down.
     consumer = Consumer(clients.group_reader(settings, group) | {"isolation.level": "read_uncommitted"})
-    try:
+
+    def fetch(topic: str) -> Offsets:
+        partitions = range(ends.partitions(topic))
+        if not partitions:
+            return {}
         return clients.request_or_raise(
             settings, lambda: clients.committed_offsets(consumer, topic, partitions), "Describe", group
         )
+
+    try:
+        return {topic: fetch(topic) for topic in topics}
     finally:
         consumer.close()
 

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.stream.mock_cluster import mock_cluster
 from tocsin.stream.commands.status import _group as format_group
 from tocsin.stream.common.lock import FolderLock
 from tocsin.stream.config.settings import Settings, load_settings
@@ -114,3 +115,14 @@ def test_lag_counts_from_the_earliest_retained_offset() -> None:
     assert (group.committed, group.beginning) == ({0: 1_000, 2: 50}, {0: 900, 1: 5_000, 2: 60})
     assert (group.lag, group.behind()) == (4, {1: 3, 2: 1})
     assert format_group(group) == "lag 4 of 104 offsets (partition 1: 3, 2: 1), group tocsin-events"
+
+
+def test_the_topics_of_a_group_share_one_consumer(monkeypatch):
+    created, consumer = [], status.Consumer
+    monkeypatch.setattr(status, "Consumer", lambda configuration: created.append(None) or consumer(configuration))
+    with mock_cluster() as cluster:
+        for topic in ("a", "b", "c", "s"):
+            cluster.create_topic(topic)
+        servers = f"kafka.bootstrap_servers={cluster.bootstrap_servers}"
+        groups = status._groups(load_settings(None, [servers, "topics.events=a,b,c", "topics.subscriptions=s"], {}))
+    assert ([group.topic for group in groups], len(created)) == (["a", "b", "c", "s"], 2)
