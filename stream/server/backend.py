@@ -15,7 +15,7 @@ from fastapi import Depends, Request
 from tocsin.index.api.matcher import Matcher
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.client import Client
-from tocsin.stream.client.sharing import Lazy
+from tocsin.stream.client.sharing import Lazy, SharedCall
 from tocsin.stream.common import deadline
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.monitoring.status import status_of
@@ -27,6 +27,9 @@ SAMPLE_SECONDS = 10.0
 """How long previews reuse a sample, so that typing a filter does not read the topic for each key."""
 
 SAMPLING_SECONDS = 20.0
+
+BROKER_SECONDS = 10.0
+"""How long a lookup waits for a first answer of the brokers. The rest of its time is for reading the state topic."""
 
 MAX_READS = 8
 """How many requests may have a consumer of their own. Each takes about ten file descriptors."""
@@ -78,8 +81,15 @@ class Backend:
         self.status = Cached(partial(status_of, settings), STATUS_SECONDS)
         self.sample = Cached(self._take_sample, SAMPLE_SECONDS)
         self._matcher = Lazy(partial(Matcher.open, settings.job.index_dir, limits=settings.limits), "the index")
+        self._probe = SharedCall(partial(self.client.connection.has_topic, settings.topics.subscriptions))
         self._reads = threading.Semaphore(MAX_READS)
         self._previews = threading.Semaphore(MAX_PREVIEWS)
+
+    def require_brokers(self, timeout: float | None) -> None:
+        """Raise `TocsinError` if the brokers do not answer in `BROKER_SECONDS`, unless the request has a timeout."""
+        if timeout is None:
+            with deadline.within(BROKER_SECONDS):
+                self._probe()
 
     def reading(self) -> AbstractContextManager[None]:
         """Wait for the turn to open a consumer. Hold it only for reads that wait for nothing but the brokers."""

@@ -19,6 +19,7 @@ from tocsin.stream.common import deadline
 from tocsin.stream.sampling.preview_report import PreviewReport, flat_attributes, report_preview
 from tocsin.stream.sampling.recent_events import read_event_at
 from tocsin.stream.server.backend import Backend, BackendParameter
+from tocsin.stream.server.request_rules import OptionalTimeout
 from tocsin.stream.server.subscription_routes import SubscriptionRecord, require_subscription
 from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, decode_body, json_response
 
@@ -74,10 +75,11 @@ def match(
 
 
 @router.post("/explain", **SCHEMAS.route(ExplainResponse, ExplainRequest))
-def explain(backend: BackendParameter, body: Body, time: Time = None) -> Response:
+def explain(backend: BackendParameter, body: Body, time: Time = None, timeout: OptionalTimeout = None) -> Response:
     """Explain why a subscription does or does not match an event. An event from a topic has its record's time."""
     request = decode_body(_explain_decoder, body)
     event = _event_of(backend, request, time)
+    backend.require_brokers(timeout)
     subscription = conversion.to_subscription_record(require_subscription(backend, request.subscription), NO_LIMITS)
     return json_response(
         ExplainResponse(explanation_to_dict(explain_match(subscription, event)), flat_attributes(event))

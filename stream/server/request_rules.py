@@ -20,8 +20,12 @@ from tocsin.stream.common import deadline
 from tocsin.stream.server.wire import RequestError
 
 GET_SECONDS, OTHER_SECONDS = 10.0, 30.0
-ROUTE_SECONDS = {"/api/match": 120.0}
-"""Exceptions to these default time limits. The first match may have to compile the kernels."""
+ROUTE_SECONDS = {
+    **dict.fromkeys(("list_subscriptions", "get_subscription", "explain"), 120.0),  # the first copies the state topic
+    "match": 120.0,  # the first may have to compile the kernels
+    "get_status": 30.0,  # it may have to wait for both a silent job and silent brokers
+}
+"""Exceptions to these default time limits, by the name of the route's function."""
 
 MIN_SECONDS = 1.0
 """With a shorter timeout, a change should still reach the brokers."""
@@ -35,13 +39,15 @@ MAX_REQUESTS = 400
 MAX_CHANGES = 320
 """Changes wait while the job is stopped, and must leave room for the routes that do not need it."""
 
-TIMEOUT = Query(gt=0, le=120, description="The time limit in seconds. Default: 10 for GET, 120 for match, else 30.")
+TIMEOUT = Query(gt=0, le=120, description="The time limit in seconds. The default depends on the route.")
+OptionalTimeout = Annotated[float | None, TIMEOUT]
 
 
-async def _apply(request: Request, timeout: Annotated[float | None, TIMEOUT] = None) -> AsyncIterator[None]:
+async def _apply(request: Request, timeout: OptionalTimeout = None) -> AsyncIterator[None]:
     _check_encoding(request)
     _check_parameters(request)
-    default = ROUTE_SECONDS.get(request.scope["path"], GET_SECONDS if request.method == "GET" else OTHER_SECONDS)
+    name = request.scope["endpoint"].__name__
+    default = ROUTE_SECONDS.get(name, GET_SECONDS if request.method == "GET" else OTHER_SECONDS)
     seconds = max(MIN_SECONDS, timeout or default)
     # With the default of 40 threads, further requests would queue behind those that wait.
     current_default_thread_limiter().total_tokens = 2 * MAX_REQUESTS

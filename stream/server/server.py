@@ -43,7 +43,7 @@ class _Protocol(H11Protocol):
         super().connection_made(transport)
         self._await_request()
         if len(self.connections) > MAX_CONNECTIONS:  # make room, or silent clients could lock out all others
-            idle = (other for other in self.connections if isinstance(other, _Protocol) and other._is_idle())
+            idle = (other for other in self.connections if isinstance(other, _Protocol) and other._awaits_client())
             oldest = min(idle, key=lambda other: other._idle_since)
             self.connections.discard(oldest)
             oldest.transport.abort()
@@ -60,6 +60,10 @@ class _Protocol(H11Protocol):
 
     def _is_idle(self) -> bool:
         return self.cycle is None or self.cycle.response_complete
+
+    def _awaits_client(self) -> bool:
+        """Return whether the client has yet to send a request or its body, or to read what it was sent."""
+        return self._is_idle() or self.cycle.more_body or self.flow.write_paused
 
     def _await_request(self) -> None:
         if self._expiry is not None:

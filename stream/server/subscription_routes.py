@@ -15,7 +15,7 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.results import Receipt
 from tocsin.stream.counts.store import match_counts
 from tocsin.stream.server.backend import Backend, BackendParameter
-from tocsin.stream.server.request_rules import TIMEOUT
+from tocsin.stream.server.request_rules import TIMEOUT, OptionalTimeout
 from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, json_response
 
 
@@ -72,6 +72,7 @@ def list_subscriptions(
     after: Annotated[str | None, Query(description="Start after this id.")] = None,
     limit: Annotated[int, Query(ge=1, le=1000)] = 100,
     label: Annotated[tuple[str, ...], Query(description="Require a label, as NAME=VALUE. Repeatable.")] = (),
+    timeout: OptionalTimeout = None,
 ) -> Response:
     """Return a page of the subscriptions that the job has accepted."""
     if not all("=" in pair for pair in label):
@@ -79,6 +80,7 @@ def list_subscriptions(
     labels = dict(pair.split("=", 1) for pair in label)
     if len(labels) < len(set(label)):
         raise ValidationError("request.invalid", "a label is given with two values; give each label once", "label")
+    backend.require_brokers(timeout)
     found = backend.client.subscriptions(after=after, limit=limit + 1, labels=labels)
     last = found[limit - 1].id if len(found) > limit else None
     return json_response(SubscriptionPage(_with_activity(backend, found[:limit]), last))
@@ -87,8 +89,9 @@ def list_subscriptions(
 # Browsers resolve the ids "." and ".." in a path, even percent-encoded. So each route also takes the id in the query.
 @router.get("/subscription", name="get_subscription_by_query", **SCHEMAS.route(AcceptedSubscription))
 @router.get("/subscriptions/{id:id}", **SCHEMAS.route(AcceptedSubscription))
-def get_subscription(backend: BackendParameter, id: str) -> Response:
+def get_subscription(backend: BackendParameter, id: str, timeout: OptionalTimeout = None) -> Response:
     """Return one subscription."""
+    backend.require_brokers(timeout)
     return json_response(_with_activity(backend, [require_subscription(backend, id)])[0])
 
 

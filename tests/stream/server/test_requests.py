@@ -17,7 +17,8 @@ import pytest
 from tests.support.stream.console import TOCSIN, in_process
 from tests.support.stream.index_commands import EVENT
 from tests.support.stream.served import PATIENCE, TOKEN, Api, served
-from tocsin import Matcher
+from tocsin import Client, Matcher
+from tocsin.stream.common import deadline
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.server import guard, request_rules, server
 from tocsin.stream.server.app import CONSOLE, ENVELOPE_BYTES
@@ -134,6 +135,35 @@ def test_stopping_answers_the_requests_that_wait(overrides, monkeypatch):
             assert waiting.result().error == (503, "unavailable")
         finally:
             released.set()
+
+
+def test_a_lookup_fails_long_before_its_time_limit_if_the_brokers_are_down(api, monkeypatch):
+    monkeypatch.setattr("tocsin.stream.server.backend.BROKER_SECONDS", 0.1)
+    monkeypatch.setattr("tocsin.stream.kafka.clients.CONNECT_SECONDS", 2 * PATIENCE)
+    for path in ("/api/subscriptions", "/api/subscriptions/a"):
+        assert api("GET", path).error == (503, "unavailable")
+
+
+def test_a_lookup_has_time_to_copy_a_large_state_topic(api, monkeypatch):
+    left = []
+    monkeypatch.setattr(Backend, "require_brokers", lambda *_: None)
+    monkeypatch.setattr(Client, "subscriptions", lambda *_, **__: left.append(deadline.left()) or [])
+    monkeypatch.setattr(Client, "get", lambda *_: left.append(deadline.left()))
+    for path in ("/api/subscriptions", "/api/subscriptions/a", "/api/subscription?id=a"):
+        api("GET", path)
+    api("POST", "/api/explain", {"subscription": "a", "event": EVENT})
+    assert [seconds > request_rules.OTHER_SECONDS for seconds in left] == [True] * 4
+
+
+def test_uploads_that_stall_make_room_for_a_request(api, monkeypatch):
+    monkeypatch.setattr(server, "MAX_CONNECTIONS", 4)
+    monkeypatch.setattr(guard, "BODY_SECONDS", 2 * PATIENCE)
+    with ExitStack() as stack:
+        for _ in range(4):
+            stalled = stack.enter_context(socket.create_connection(("127.0.0.1", api.port), PATIENCE))
+            stalled.sendall(b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n")
+            assert b"100 Continue" in stalled.recv(100)
+        assert api("GET", "/healthz").status == 200
 
 
 def test_silent_connections_make_room_for_a_request(api, monkeypatch):
