@@ -5,6 +5,8 @@ import sysconfig
 import tomllib
 from pathlib import Path
 
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 from tests.support.installation import ROOT, copy_checkout, install_wheel, run
@@ -58,6 +60,23 @@ def test_the_matcher_the_client_and_the_command_line_work(environment, broker, t
     assert run(environment / "python", "-c", PROGRAM, line.bootstrap, line.events, cwd=tmp_path) == "['s']\n"
     assert line.records(line.events) == [(None, {"a": 2})]
     assert run(environment / "tocsin", "--version", cwd=tmp_path) == f"tocsin {VERSION}\n"
+
+
+@pytest.mark.slow
+def test_nanoseconds_in_parquet_are_read_without_pandas(environment, tmp_path):
+    time, moment = pa.timestamp("ns", "Asia/Tokyo"), 1_700_000_000_123_456_789
+    columns = {
+        "at": pa.array([moment], time),
+        "log": pa.array([[{"at": moment - 789}, {"at": moment - 123_456_789}]], pa.list_(pa.struct({"at": time}))),
+        "waits": pa.array([[("a", 1_500_000_001)]], pa.map_(pa.string(), pa.duration("ns"))),
+        "clock": pa.array([1001], pa.time64("ns")),
+    }
+    pq.write_table(pa.table(columns), tmp_path / "event.parquet")
+    wanted = (
+        "at = '2023-11-14T22:13:20.123456789Z' and log.at = '2023-11-14T22:13:20.123456Z' "
+        "and log.at = '2023-11-14T22:13:20Z' and waits.a = 1.5 and clock = '00:00:00.000001'"
+    )
+    assert "no match" not in run(environment / "tocsin", "check", wanted, "event.parquet", cwd=tmp_path)
 
 
 @pytest.mark.slow

@@ -39,8 +39,9 @@ def tocsin(
 
 def in_process(*arguments: str, stdin: str = "", **environment: str) -> Result:
     """Run a command in this process to save interpreter startup. The process priority is left unchanged."""
+    unset = {name: None for name in os.environ if name.startswith("TOCSIN_") and name != "TOCSIN_COMPILE"}
     with mock.patch("os.nice"):
-        return CliRunner().invoke(app, arguments, input=stdin, env=environment)
+        return CliRunner().invoke(app, arguments, input=stdin, env=unset | environment)
 
 
 def run_command(*arguments: str, stdin: str = "", **environment: str) -> subprocess.CompletedProcess[str]:

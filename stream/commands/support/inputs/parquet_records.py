@@ -51,19 +51,35 @@ def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record
 
 def _rows(table: pq.ParquetFile, name: str, limit: int) -> Iterator[dict[str, Any]]:
     """Yield each row, and raise `TocsinError` before a row group that must have a row far above the limit."""
-    first = 1
+    first, schema = 1, pa.schema(_convertible(pa.struct(table.schema_arrow)))
     for number in range(table.num_row_groups):
         group = table.metadata.row_group(number)
         if group.total_byte_size > group.num_rows * EXPANSION * limit + GROUP_BYTES:
             problem = oversized(f"one of the rows {first} to {first + group.num_rows - 1} of {name}", limit)
             raise TocsinError(f"{problem}, so their row group and the rest were not read; remove that row")
         for batch in table.iter_batches(BATCH_ROWS, [number], use_threads=False):
-            yield from batch.to_pylist()
+            yield from (batch if batch.schema == schema else batch.cast(schema, safe=False)).to_pylist()
         first += group.num_rows
+
+
+def _convertible(kind: pa.DataType) -> pa.DataType:
+    """Return a type without nanoseconds, which Arrow converts to Python only with pandas."""
+    if pa.types.is_struct(kind):
+        return pa.struct([field.with_type(_convertible(field.type)) for field in kind])
+    if kind.num_fields and (inner := _convertible(kind.field(0).type)) != kind.field(0).type:
+        return pa.map_(inner[0].type, inner[1].type) if pa.types.is_map(kind) else pa.large_list(inner)
+    if getattr(kind, "unit", None) != "ns":
+        return kind
+    if pa.types.is_timestamp(kind):
+        return pa.int64()
+    return pa.duration("us") if pa.types.is_duration(kind) else pa.time64("us")
 
 
 def _plain(value: Any, kind: pa.DataType) -> Any:
     """Convert a value of an Arrow type to one that has the same meaning in JSON."""
+    if isinstance(value, int) and isinstance(kind, pa.TimestampType):
+        unit: Any = "ns" if value % 1000 else "us" if value % 10**9 else "s"
+        return f"{np.datetime_as_string(np.datetime64(value, 'ns'), unit)}Z"
     if value is None or isinstance(value, str | int):
         return value
     if pa.types.is_struct(kind):
