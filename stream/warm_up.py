@@ -107,7 +107,7 @@ def steps(engine: str) -> list[Callable[[], None]]:
     as_workers = partial(_with_index, _match_as_workers, engine)
     scans = [partial(_with_index, _scan, engine, format_) for format_ in ("json", "avro")]
     if engine != "block":
-        return [as_workers, *scans]
+        return [as_workers, _decode_one, *scans]
     top_k = [partial(_match_top_k, words) for words in DEFAULT_WIDTHS]
     unshared = [partial(_match_unshared, words) for words in DEFAULT_WIDTHS]
     return [*top_k, as_workers, partial(_with_index, _match_sorted), _decode_one, *unshared, *scans]

@@ -24,7 +24,7 @@ from numba.core.serialize import dumps
 
 from tocsin.index.jit.bundles import Bundle
 from tocsin.index.jit.folders import cache_folders, read_cached, writable_folder, write_cached
-from tocsin.index.jit.source_hash import module_hash, read_source
+from tocsin.index.jit.source_hash import library_hash, module_hash, read_source
 
 
 class KernelBusy(BaseException):
@@ -95,6 +95,7 @@ class KernelCache(NullCache):
             write_cached(self.file_name(sig, cres.target_context), dumps((sig, cres._reduce())))
             for file in (folder / self._package).glob(f"{self._kernel}*"):
                 if not file.name.startswith(self._current):
+                    _unmark_other_versions(folder)
                     file.unlink(missing_ok=True)
 
     @cached_property
@@ -105,6 +106,14 @@ class KernelCache(NullCache):
 def target_key(context: Any) -> str:
     """Return a hash of the processor and the compiler options that a Numba context generates code for."""
     return _digest(context.codegen().magic_tuple(), config.BOUNDSCHECK, int(config.OPT))  # type: ignore[attr-defined]
+
+
+def _unmark_other_versions(folder: Path) -> None:
+    """Remove the markers (see `tocsin.index.jit.marker`) that may vouch for a file of another version."""
+    for marker in folder.glob("*.compiled"):
+        with suppress(FileNotFoundError):
+            if marker.read_bytes() != library_hash().encode():
+                marker.unlink()
 
 
 def _field_names(numba_type: Any) -> Iterator[str]:

@@ -26,6 +26,7 @@ from tocsin.index.jit.compile_process import MAX_WORKERS, count_workers
 from tocsin.index.jit.folders import cache_folders, writable_folder
 from tocsin.index.jit.locks import synchronized
 from tocsin.index.jit.marker import is_marked, state_file
+from tocsin.index.jit.portable import PORTABLE_VARIABLE
 from tocsin.schemas.errors import TocsinError
 
 MODE_VARIABLE = "TOCSIN_COMPILE"
@@ -59,7 +60,7 @@ class Compilation:
         self._is_done = bool(config.DISABLE_JIT)  # type: ignore[attr-defined]
         self._was_interrupted = False
         self._child: subprocess.Popen[bytes] | None = None
-        self._began = time.monotonic()
+        self._owner = os.getpid()
         self._lock = threading.RLock()
 
     @synchronized
@@ -67,7 +68,7 @@ class Compilation:
         """Return whether the compilation has finished or failed. Start it if no process is working on it."""
         if self._is_done or self.error is not None:
             return True
-        code = None if self._child is None else self._child.poll()
+        code = None if (child := self._own_child()) is None else child.poll()
         if is_marked(self.engine):
             self._is_done = True
             self.cancel()
@@ -109,7 +110,7 @@ class Compilation:
     @synchronized
     def cancel(self) -> None:
         """End this process's child, if it has one."""
-        if (child := self._child) is not None:
+        if (child := self._own_child()) is not None:
             self._disown()  # this ends the workers
             child.kill()
             child.wait()
@@ -119,7 +120,7 @@ class Compilation:
         """Let the child finish on its own, unless the user has pressed Ctrl-C."""
         if self._was_interrupted or isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
             self.cancel()
-        elif (child := self._child) is not None:
+        elif (child := self._own_child()) is not None:
             assert child.stdin is not None
             with suppress(BrokenPipeError):
                 child.stdin.write(bytes(MAX_WORKERS + 1))
@@ -130,6 +131,12 @@ class Compilation:
         if (child := self._child) is not None:
             self._disown()
             child.returncode = 0  # otherwise Popen warns that it is still running
+
+    def _own_child(self) -> subprocess.Popen[bytes] | None:
+        if self._owner != os.getpid():  # servers such as uWSGI fork without running Python's hooks
+            self._owner = os.getpid()
+            self.forget()
+        return self._child
 
     def _disown(self) -> None:
         assert self._child is not None
@@ -165,8 +172,10 @@ class Compilation:
     def _file(self, suffix: str) -> Path:
         folder = writable_folder()
         if folder is None:
-            first, second = cache_folders()
-            raise PermissionError(f"neither {first} nor {second} is writable; set NUMBA_CACHE_DIR to a folder that is")
+            raise PermissionError(
+                f"{cache_folders()[0]} is not writable, and this user has no private cache folder; set NUMBA_CACHE_DIR "
+                "to a writable folder"
+            )
         return folder / state_file(self.engine, suffix)
 
 
@@ -230,6 +239,7 @@ def _environment() -> dict[str, str]:
     variables = {
         "PYTHONPATH": os.pathsep.join(str(Path(path).absolute()) for path in sys.path),
         MODE_VARIABLE: "inline",
+        PORTABLE_VARIABLE: "0",  # if it has taken effect here, Numba's own variables say so
     }
     if config.CACHE_DIR:  # type: ignore[attr-defined]
         variables["NUMBA_CACHE_DIR"] = str(cache_folders()[0].parent)

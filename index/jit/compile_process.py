@@ -57,9 +57,22 @@ def count_workers() -> int:
     with suppress(OSError, ValueError):  # "max" is no limit
         quota, period = map(int, Path("/sys/fs/cgroup/cpu.max").read_text().split())
         limits.append(-(-quota // period))
-    with suppress(OSError, ValueError):
-        limits.append(int(Path("/sys/fs/cgroup/memory.max").read_text()) // _WORKER_BYTES - 1)
+    limits += [size // _WORKER_BYTES - 1 for size in _memory_limits()]
+    if any(name.startswith("PYTHON_WORKER_FACTORY_") for name in os.environ):
+        limits.append(1)  # a Spark executor has only a share of its host, and YARN enforces that without cgroups
     return max(1, min(limits))
+
+
+def _memory_limits() -> Iterator[int]:
+    """Yield the machine's memory, and the limits of this process's control groups and their parents, in bytes."""
+    yield os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    with suppress(OSError):
+        for line in Path("/proc/self/cgroup").read_text().splitlines():
+            _, controllers, group = line.split(":", 2)
+            name = "memory.limit_in_bytes" if controllers else "memory.max"  # versions 1 and 2
+            for path in (inner := Path(group.lstrip("/")), *inner.parents):
+                with suppress(OSError, ValueError):
+                    yield int(Path("/sys/fs/cgroup", controllers, path, name).read_text())
 
 
 def run_steps(steps: Sequence[Step], workers: int) -> Iterator[int]:

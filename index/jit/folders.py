@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import hashlib
+import os
+import stat
 import sys
 import tempfile
 import uuid
@@ -15,24 +17,43 @@ from platformdirs import user_cache_path
 
 
 @cache
-def cache_folders() -> tuple[Path, Path]:
-    """Return the folder in ``NUMBA_CACHE_DIR`` or else in the installation, and the one in the user's cache."""
+def cache_folders() -> tuple[Path, ...]:
+    """Return the folder in ``NUMBA_CACHE_DIR`` or else in the installation, and if that is read-only, the user's."""
     package, tag = Path(__file__).absolute().parent, sys.implementation.cache_tag
     name = f"tocsin-{tag}-{hashlib.sha256(bytes(package)).hexdigest()[:16]}"  # installations must not evict each other
     chosen = config.CACHE_DIR  # type: ignore[attr-defined]
     first = Path(chosen).absolute() / name if chosen else package / "__pycache__" / f"kernels-{tag}"
-    return first, user_cache_path("numba") / name
+    if not _is_writable(first):
+        with suppress(OSError, RuntimeError):  # a process may have no home directory
+            second = user_cache_path("numba") / name
+            if second.is_absolute():
+                second.mkdir(0o700, parents=True, exist_ok=True)
+                if _is_private(second):
+                    return first, second
+    return (first,)
 
 
 @cache
 def writable_folder() -> Path | None:
-    """Create and return the first cache folder that this process can write to, if there is one."""
-    for folder in cache_folders():
-        with suppress(OSError):
-            folder.mkdir(parents=True, exist_ok=True)
-            tempfile.TemporaryFile(dir=folder).close()
-            return folder
-    return None
+    """Return the first cache folder that this process can write to, if there is one."""
+    return next(filter(_is_writable, cache_folders()), None)
+
+
+def _is_writable(folder: Path) -> bool:
+    with suppress(OSError):
+        folder.mkdir(parents=True, exist_ok=True)
+        tempfile.TemporaryFile(dir=folder).close()
+        return True
+    return False
+
+
+def _is_private(folder: Path) -> bool:
+    """Return whether no other user can replace the folder's files. Loading a kernel runs its code."""
+    states = [path.stat() for path in (folder, *folder.parents)]
+    return not states[0].st_mode & stat.S_IWOTH and all(
+        state.st_uid in (0, os.geteuid()) and (not state.st_mode & stat.S_IWOTH or state.st_mode & stat.S_ISVTX)
+        for state in states
+    )
 
 
 def read_cached(name: str) -> list[bytes]:

@@ -69,7 +69,8 @@ def _before_fork() -> None:
 
 
 def _after_fork() -> None:
-    _forks.pop().close()
+    if _forks:  # a program that embeds Python may run only the child's hooks
+        _forks.pop().close()
 
 
 os.register_at_fork(before=_before_fork, after_in_parent=_after_fork, after_in_child=_after_fork)

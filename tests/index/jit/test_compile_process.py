@@ -195,6 +195,38 @@ def test_an_unwritable_cache_falls_back_to_the_users_and_then_to_none(programs):
     assert "set NUMBA_CACHE_DIR" in errors
 
 
+def test_a_missing_or_shared_home_is_not_used(programs):
+    (programs.folder / "file").touch()
+    (programs.folder / "shared").mkdir()
+    (programs.folder / "shared").chmod(0o777)
+    program = "from tocsin.index.jit.folders import cache_folders as folders; print(len(folders()))"
+    program += "; import pwd; del os.environ['HOME']; pwd.getpwuid = {}.__getitem__; print(len(folders.__wrapped__()))"
+    home = {"NUMBA_CACHE_DIR": "file", "HOME": str(programs.folder / "shared"), "XDG_CACHE_HOME": ""}
+    assert programs.run(program, **home)[0] == "1\n1\n"
+
+
+def test_a_worker_that_is_forked_without_pythons_hooks_waits_for_the_child(programs):
+    program = """
+import ctypes
+poll_kernels('tiny')
+if ctypes.PyDLL(None).fork() == 0:
+    print(poll_kernels('tiny'), flush=True)
+    os._exit(0)
+os.wait()
+compilation.cancel_compilations()
+"""
+    assert programs.run(program)[0] == "False\n"
+
+
+def test_evicting_a_kernel_removes_the_markers_of_other_versions(programs):
+    programs.run("from tocsin.index.jit.marker import mark; mark('tiny')")
+    (folder,) = programs.folder.glob("cache/*")
+    (folder / "tiny_steps.last-old.nbc").touch()
+    (folder / "old.compiled").write_text("another version")
+    assert programs.run("import tiny_steps; tiny_steps.last(1); print(is_marked('tiny'))")[0] == "True\n"
+    assert not list(folder.glob("*old.*"))
+
+
 def test_an_embedding_program_is_not_mistaken_for_python(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "executable", "/bin/sh")
     assert compilation._interpreter().startswith(f"{sys.exec_prefix}/bin/python")
@@ -218,6 +250,17 @@ def test_portable_kernels_are_found_on_another_processor(programs):
     other = "import llvmlite.binding as llvm; llvm.get_host_cpu_name = lambda: 'haswell'; "
     assert programs.run(program, TOCSIN_PORTABLE="1")[0] == programs.run(other + program, TOCSIN_PORTABLE="1")[0]
     assert programs.lines("compiled") == ["last"]
+
+
+@pytest.mark.skipif("+avx2" not in portable.get_host_cpu_features(), reason="needs an x86-64 processor with AVX2")
+def test_the_child_compiles_for_the_host_if_the_program_has_used_numba_first(programs):
+    programs.let_finish()
+    (programs.folder / "sitecustomize.py").write_text(
+        "import sys\nif sys.argv == ['-c']:\n    import numba; numba.njit(lambda: 0)"
+    )
+    program = "await_kernels('tiny'); print(is_marked('tiny'))"
+    output, errors = programs.run(program, TOCSIN_PORTABLE="1", PYTHONPATH=str(programs.folder))
+    assert (output, errors.count("TOCSIN_PORTABLE is ignored")) == ("True\n", 1)
 
 
 def test_a_processor_without_avx2_ignores_the_portable_setting(monkeypatch):

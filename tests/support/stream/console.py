@@ -20,6 +20,11 @@ from tocsin.stream.command_table import app
 TOCSIN = str(Path(sys.executable).with_name("tocsin"))
 ESCAPE = "\x1b"
 
+USERS_SETTINGS = [
+    name for name in os.environ if name == "TOCSIN_CONFIG" or (name.startswith("TOCSIN_") and "__" in name)
+]
+"""The variables with which the developer's shell configures Tocsin."""
+
 
 def tocsin(
     *arguments: str, stdin: str = "", seconds: float = 60, **environment: str
@@ -39,7 +44,7 @@ def tocsin(
 
 def in_process(*arguments: str, stdin: str = "", **environment: str) -> Result:
     """Run a command in this process to save interpreter startup. The process priority is left unchanged."""
-    unset = {name: None for name in os.environ if name.startswith("TOCSIN_") and name != "TOCSIN_COMPILE"}
+    unset = dict.fromkeys(USERS_SETTINGS)
     with mock.patch("os.nice"):
         return CliRunner().invoke(app, arguments, input=stdin, env=unset | environment)
 
