@@ -80,6 +80,7 @@ def _read(settings: Settings, ranges: Ranges) -> Iterator[Message]:
 
 def _decode(settings: Settings, records: list[Message]) -> Sample:
     decoding = event_decoding(settings)
+    decoders = {topic: event_decoder(decoding.of_topic(topic)) for topic in settings.topics.event_topics}
     uses_registry = settings.events.format.endswith("_registry")
     sample = Sample([], [], [], 0)
     for record in records:
@@ -88,7 +89,7 @@ def _decode(settings: Settings, records: list[Message]) -> Sample:
         schema_id = [value for name, value in headers if uses_registry and name == SCHEMA_HEADER][-1:]
         time = None if record.timestamp()[1] == -1 else record.timestamp()[1] * 1000
         try:
-            event = event_decoder(decoding.of_topic(topic))(body, time, *schema_id)
+            event = decoders[topic](body, time, *schema_id)
         except ValidationError as error:
             if not is_opaque_cloud_event(headers, "event.empty" if record.value() is None else error.code):
                 continue

@@ -8,15 +8,15 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-import psutil
-
 from benchmarks.support import processes
-from tests.e2e.harness import PATIENCE
 from tests.faults import driver
 from tests.faults.world import ARMED_SECONDS, Unexplained, World, forked_workers
 from tocsin.stream.commit import failpoints
 
-RETRY_SECONDS = 2.0
+ATTEMPTS = 30
+
+HELD_SECONDS = 1.5
+"""The longest suspension of a worker after the signal. Spark kills one that is still silent after 2 s."""
 
 
 def reader_failed(world: World) -> None:
@@ -25,49 +25,44 @@ def reader_failed(world: World) -> None:
 
 
 def task_cancelled(world: World) -> None:
-    _end_attempt(world, driver.CANCEL, driver.CANCELLED)
+    _end_attempt(world, driver.CANCEL)
 
 
 def task_speculated(world: World) -> None:
-    _end_attempt(world, driver.SPECULATE, driver.OUTRUN)
+    _end_attempt(world, driver.SPECULATE)
 
 
-def _end_attempt(world: World, number: signal.Signals, reason: str) -> None:
-    """Suspend a worker, signal the driver until Spark has killed an attempt, and let the worker continue."""
+def _end_attempt(world: World, number: signal.Signals) -> None:
+    """Suspend a worker, signal the driver and let the worker continue, until Spark has ended an attempt."""
     job = world.job
-    world.catch_up()  # a new job's first task only wakes the workers
 
     def provoke() -> None:
-        workers = forked_workers(job)
-        if not processes.living(lambda process: process in workers and process.status() == psutil.STATUS_STOPPED):
-            if job.settings.job.commit == "driver":
-                processes.send(signal.SIGSTOP, workers[:1])
-            else:
-                job.arm(world.random.choice(failpoints.TASK_PLACES), signal.SIGSTOP)
-            world.burst(False)
-            world.load_while(lambda: job.armed, ARMED_SECONDS)
-        os.kill(job.process.pid, number)
-
-    try:
-        _repeat_until_logged(world, Path(job.settings.job.log_file), reason, provoke)
-    finally:
+        if job.settings.job.commit == "tasks":
+            job.arm(world.random.choice(failpoints.TASK_PLACES), signal.SIGSTOP)
+        else:
+            processes.send(signal.SIGSTOP, forked_workers(job)[:1])
+        world.burst(False)
+        world.load_while(lambda: job.armed, ARMED_SECONDS)
         job.disarm()
+        until = time.monotonic() + world.random.uniform(0.5, HELD_SECONDS)
+        while time.monotonic() < until:
+            os.kill(job.process.pid, number)
+            world.load(0.3)
         processes.send(signal.SIGCONT, job.workers())
+
+    _repeat_until_logged(world, Path(job.settings.job.log_file), driver.KILLED, provoke)
 
 
 def _repeat_until_logged(world: World, log: Path, words: str, provoke: Callable[[], None]) -> None:
-    """Provoke a fault under load until a new line of the log shows that it has happened."""
-    before, deadline = log.read_text().count(words), time.monotonic() + PATIENCE
-
-    def is_pending() -> bool:
-        return log.read_text().count(words) == before
-
-    while is_pending():
-        world.job.process.check()
-        if time.monotonic() > deadline:
-            raise Unexplained(f"{log.name} did not report {words!r} within {PATIENCE:g} s")
+    """Provoke a fault until a new line of the log shows that it has happened."""
+    world.catch_up()  # a new job's first task only wakes the workers
+    before = log.read_text().count(words)
+    for _ in range(ATTEMPTS):
         provoke()
-        world.load_while(is_pending, RETRY_SECONDS)
+        world.catch_up()
+        if log.read_text().count(words) > before:
+            return
+    raise Unexplained(f"{log.name} did not report {words!r} in {ATTEMPTS} attempts")
 
 
 ATTEMPT_FAULTS = {"reader failed": reader_failed, "task cancelled": task_cancelled, "task speculated": task_speculated}

@@ -10,8 +10,8 @@ import threading
 
 CANCEL, SPECULATE = signal.SIGUSR1, signal.SIGUSR2
 
-CANCELLED, OUTRUN = "cancelled by a fault", "another attempt succeeded"
-"""The reasons with which Spark logs an attempt that it has killed."""
+KILLED = "TaskKilled"
+"""Spark logs this for an attempt that was cancelled, or that lost to another."""
 
 SPECULATION = {
     "spark.spark.speculation": "true",
@@ -25,7 +25,7 @@ SPECULATION = {
 
 def cancel(scheduler):
     for task in scheduler.taskIdToTaskSetManager().keySet().toArray():
-        scheduler.killTaskAttempt(task, True, CANCELLED)
+        scheduler.killTaskAttempt(task, True, "cancelled by a fault")
 
 
 def speculate(scheduler):

@@ -143,7 +143,7 @@ def test_check_explain_and_preview_need_no_kernel(compiling, tmp_path):
         ["check", filter_, str(event), "--explain"],
         ["preview", filter_, str(event)],
         ["explain", "late", str(event), "--index", index],
-        ["explain", str(event), "--index", index],
+        ["explain", str(event), "--index", index, "--time", "2026-05-01T08:00:00Z"],
     ]
 
     def run():

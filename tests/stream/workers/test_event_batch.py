@@ -111,7 +111,7 @@ def test_a_registry_batch_mixes_schemas_framings_and_bad_records(task):
             header = rng.choice((add_registry_prefix(schema_id, b""), b"\1" + UUID(int=schema_id).bytes))
             entries.append((None, draw(rng), [(SCHEMA_HEADER, header)]))
             entries.append((None, add_registry_prefix(schema_id, draw(rng)), []))
-        decoding = Decoding("avro_registry", registry=(("url", registry.url),))
+        decoding = Decoding("avro_registry", registry=(("url", registry.url),)).of_topic(task.topic)
         decoded = decode_batch(msgspec.structs.replace(task, decoding=decoding), batch_of(*entries), EVERYTHING)
     events, reasons = [], {}
     for row, (_, value, headers) in enumerate(entries):
