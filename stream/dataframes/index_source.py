@@ -64,7 +64,7 @@ class IndexSource:
         return cls(address)
 
     def for_session(self, spark: SparkSession) -> IndexSource:
-        """Upload a copy that is too large for a query of this session, and return the source that refers to it."""
+        """Upload a copy that is too large for a query of Spark Connect, and return the source that refers to it."""
         is_connect = type(spark).__module__.startswith("pyspark.sql.connect")
         if not is_connect or sum(map(len, self.files.values())) <= CONNECT_BYTES:
             return self

@@ -238,7 +238,7 @@ class JobUnderTest:
         self._started = False
 
     def move_to(self, spark: Any) -> None:
-        """Make the following starts run in a `JobThread` on this session."""
+        """Make the following starts run in a `JobThread` on the given Spark session."""
         self.clean_up()
         self.process = JobThread(self.settings, self.folder, spark)
 
