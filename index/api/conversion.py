@@ -5,15 +5,14 @@ from __future__ import annotations
 import json
 import operator
 import warnings
-from collections.abc import Mapping
-from datetime import date, datetime
-from decimal import Decimal
+from collections.abc import Callable, Mapping
+from datetime import datetime
 from time import time_ns
 from typing import Any
 
 import msgspec
-import numpy as np
 
+from tocsin.index.api.python_values import ENCODING_ERRORS, locate_failure, normalise, to_json_value
 from tocsin.index.api.results import Explanation, PredicateResult, Subscription
 from tocsin.index.explain import explanation
 from tocsin.index.reference.oracle import as_score
@@ -29,7 +28,7 @@ from tocsin.schemas.limits import Limits
 JsonText = bytes | bytearray | memoryview | str
 
 EventInput = Mapping[str, Any] | JsonText
-"""An event: a mapping, or the text of a JSON object."""
+"""An event: a mapping, or the text of a JSON object. Rows, dataclasses and models are converted to mappings."""
 
 SubscriptionInput = Subscription | tuple[str, str | Mapping[str, Any]]
 """A subscription, or an id with either a filter or the fields of a JSON subscription record."""
@@ -44,14 +43,16 @@ def to_subscription_record(given: SubscriptionInput, limits: Limits) -> records.
         raise TypeError(f"expected a tocsin.Subscription or an (id, filter) pair, not {given!r:.60}")
     id_, body = given
     decode_id(to_utf8(check_id_type(id_)), limits)
+    text = to_subscription_text({"filter": body} if isinstance(body, str) else body)
+    return decode_subscription(id_, text, limits, lambda message: _warn(id_, message))
+
+
+def to_subscription_text(fields: Mapping[str, Any]) -> bytes:
+    """Return the fields of a subscription as JSON text, which has not been validated."""
     try:
-        # Not msgspec, which writes NaN as null: a priority or threshold of NaN would be dropped instead of rejected.
-        text = json.dumps(
-            {"filter": body} if isinstance(body, str) else body, ensure_ascii=False, default=to_json_value
-        )
-    except (TypeError, ValueError, RecursionError) as error:
-        raise ValidationError("subscription.json", f"the subscription cannot be converted to JSON: {error}") from None
-    return decode_subscription(id_, to_utf8(text), limits, lambda message: _warn(id_, message))
+        return to_utf8(_encode_subscription(fields))
+    except ENCODING_ERRORS as error:
+        raise _conversion_error("subscription", fields, _encode_subscription, error) from None
 
 
 def _warn(id_: str, message: str) -> None:
@@ -80,8 +81,8 @@ def to_event_text(event: EventInput) -> bytes:
         return bytes(event)
     try:
         return _encode_event(event)
-    except (TypeError, ValueError, RecursionError) as error:
-        raise ValidationError("event.json", f"the event cannot be converted to JSON: {error}") from None
+    except ENCODING_ERRORS as error:
+        raise _conversion_error("event", event, _encode_event, error) from None
 
 
 def to_microseconds(time: datetime | None) -> int:
@@ -141,21 +142,28 @@ def to_utf8(text: str) -> bytes:
     return text.encode(errors="surrogatepass")
 
 
-def to_json_value(value: object) -> object:
-    """Convert a value that the JSON encoders do not know."""
-    if isinstance(value, Mapping):
-        return dict(value)
-    if isinstance(value, date):
-        return value.isoformat() if value == value else None  # pandas.NaT is a datetime that differs from itself
-    if isinstance(value, np.datetime64):
-        return None if np.isnat(value) else str(np.datetime_as_string(value, "us", "UTC"))
-    if isinstance(value, np.ndarray):
-        return list(value) if value.ndim else value[()]
-    if isinstance(value, np.floating | Decimal):
-        return float(str(value))  # float32(19.99) must equal the 19.99 of a filter
-    if isinstance(value, np.integer | np.bool_ | np.str_ | np.bytes_):
-        return value.item()
-    raise TypeError(f"a value of type {type(value).__name__} is not supported; convert it to a string or a number")
+def _conversion_error(
+    subject: str, value: object, encode: Callable[[Any], object], error: Exception
+) -> ValidationError:
+    path = locate_failure(value, encode)
+    part = (
+        f"the {subject}" if path == "$" else f"the field {path.removeprefix('$').removeprefix('.')!r} of the {subject}"
+    )
+    cause = "it is nested too deeply, or contains itself" if isinstance(error, RecursionError) else str(error)
+    if cause.startswith("Out of range float"):
+        cause = "it is NaN or infinite; use None to omit a field"
+    return ValidationError(
+        f"{subject}.json", f"{part} cannot be converted to JSON: {cause}", "" if path == "$" else path
+    )
 
 
-_encode_event = msgspec.json.Encoder(enc_hook=to_json_value, decimal_format="number").encode
+def _encode_event(event: object) -> bytes:
+    return _encode(normalise(event))
+
+
+_encode = msgspec.json.Encoder(enc_hook=to_json_value, decimal_format="number").encode
+
+# Not msgspec, which writes NaN as null: a priority or threshold of NaN would be dropped instead of rejected.
+_encode_subscription = json.JSONEncoder(
+    ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=to_json_value
+).encode

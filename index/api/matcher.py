@@ -16,9 +16,11 @@ from tocsin.index.api.conversion import EventInput, JsonText, SubscriptionInput
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.memory_index import MemoryIndex
 from tocsin.index.api.oracle_search import Outcome, match_with_oracle
+from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Explanation, Match, Subscription
 from tocsin.index.api.search import match_block, match_event
+from tocsin.index.api.tables import Table, iterate_rows, iterate_subscriptions
 from tocsin.index.contract.engine import SelectiveEngine
 from tocsin.index.decoding.projection import EVERYTHING, projection_of
 from tocsin.index.engines import engine_named
@@ -108,6 +110,18 @@ class Matcher:
         with delay_fork(), self._lock:
             save_index(self._snapshot(), self._index.engine, directory)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle and copy through `save` and `load`. A matcher from `open` still follows its directory."""
+        directory = None if self._loader is None else self._loader.directory
+        own = {name: value for name, value in vars(self).items() if not name.startswith("_")}  # of a subclass
+        return self._restore, (pack(self.save), self._limits, directory), own
+
+    @classmethod
+    def _restore(cls, files: Mapping[str, bytes], limits: Limits, directory: AnyPath | None) -> Self:
+        matcher = unpack(files, lambda folder: cls.load(folder, limits=limits))
+        matcher._loader = None if directory is None else IndexLoader(directory)
+        return matcher
+
     def add(
         self,
         id: str,
@@ -148,14 +162,16 @@ class Matcher:
         with delay_fork(), self._lock:
             self._index.put([record])
 
-    def add_many(self, subscriptions: Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]]) -> None:
+    def add_many(
+        self, subscriptions: Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]] | Table
+    ) -> None:
         """Add or replace many subscriptions: all of them, or none if one is invalid. For an id, the last wins.
 
         Parameters
         ----------
         subscriptions
             `Subscription` objects, ``(id, body)`` pairs, or a mapping from id to body. A body is a filter, or a
-            mapping with the fields of a JSON subscription record.
+            mapping with the fields of a JSON subscription record. Or a table with these fields and ``id`` as columns.
 
         Raises
         ------
@@ -164,7 +180,7 @@ class Matcher:
         """
         self._check_writable()
         valid = []
-        for given in subscriptions.items() if isinstance(subscriptions, Mapping) else subscriptions:
+        for given in iterate_subscriptions(subscriptions):
             try:
                 valid.append(self._validate(given))
             except ValidationError as error:
@@ -222,7 +238,7 @@ class Matcher:
 
     def match_many(
         self,
-        events: Iterable[EventInput],
+        events: Iterable[EventInput] | Table,
         *,
         top: int | None = None,
         time: datetime | None = None,
@@ -233,7 +249,7 @@ class Matcher:
         Parameters
         ----------
         events, top, time
-            As in `match`.
+            As in `match`. ``events`` can also be a pandas or Arrow table.
         on_error
             Called with the position and the error of each invalid event, which then has no matches.
 
@@ -247,7 +263,7 @@ class Matcher:
         microseconds, limit = conversion.to_microseconds(time), conversion.to_top(top)
         texts: list[bytes] = []
         errors: dict[int, ValidationError] = {}
-        for position, event in enumerate(events):
+        for position, event in enumerate(iterate_rows(events)):
             try:
                 texts.append(conversion.to_event_text(event))
             except ValidationError as error:

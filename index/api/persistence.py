@@ -29,7 +29,7 @@ class IndexLoader:
     """Loads the latest version of a directory, reusing the segments that it has memory-mapped before."""
 
     def __init__(self, directory: AnyPath) -> None:
-        self._directory = directory
+        self.directory = directory
         self._manifest = EMPTY
         self._reader = self._new_reader()
 
@@ -45,23 +45,23 @@ class IndexLoader:
 
     def _read_latest(self) -> Snapshot:
         while True:
-            manifest = latest(self._directory)
+            manifest = latest(self.directory)
             if not manifest.version:
                 raise TocsinError(
-                    f"there is no index in {self._directory}; give a job's job.index_dir or a directory of Matcher.save"
+                    f"there is no index in {self.directory}; give a job's job.index_dir or a directory of Matcher.save"
                 )
-            _check_analyser(self._directory, manifest)
+            _check_analyser(self.directory, manifest)
             if manifest.version <= self._manifest.version and manifest.token != self._manifest.token:
                 self._reader = self._new_reader()  # the index was rebuilt, so the reader's version numbers are stale
             self._manifest = manifest
             try:
                 return self._reader.at(manifest.version)
             except DamagedFile:
-                if latest_version(self._directory) == manifest.version:  # otherwise it was garbage-collected
+                if latest_version(self.directory) == manifest.version:  # otherwise it was garbage-collected
                     raise
 
     def _new_reader(self) -> IndexReader:
-        return IndexReader(self._directory, [DeferringEngine(make()) for make in ENGINES.values()], whole=True)
+        return IndexReader(self.directory, [DeferringEngine(make()) for make in ENGINES.values()], whole=True)
 
 
 def save_index(snapshot: Snapshot, engine: Engine, directory: AnyPath) -> None:

@@ -1,10 +1,11 @@
-"""Conversion of the scalar types of Avro, Protobuf and Kafka to attribute values. No conversion can fail."""
+"""Conversion of the scalar types of Avro, Protobuf, Arrow and Kafka to attribute values. No conversion can fail."""
 
 from __future__ import annotations
 
 import base64
 import math
 from datetime import datetime, timedelta
+from decimal import Decimal
 
 import numpy as np
 
@@ -42,6 +43,12 @@ def decimal_value(unscaled: bytes, scale: int) -> int | float | str:
         return nearest
     whole, fraction = divmod(digits * 10 ** max(-scale, 0), 10 ** max(scale, 0))
     return nearest if fraction else int(whole)
+
+
+def exact_integer(number: Decimal) -> int | Decimal:
+    """Return a decimal without a fraction as an integer, whatever its scale: as a double, it could equal another id."""
+    is_whole = number.is_finite() and number.adjusted() < 309 and number == number.to_integral_value()
+    return int(number) if is_whole else number
 
 
 def timestamp_value(ticks: int, digits: int = 6) -> str:

@@ -16,6 +16,7 @@ from confluent_kafka import Message
 from tocsin.index.api import conversion
 from tocsin.index.api.conversion import EventInput, JsonText
 from tocsin.index.api.results import Subscription
+from tocsin.index.api.tables import Table, iterate_rows
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.records import Mode, Notification
@@ -198,7 +199,9 @@ class Client(Closeable):
         value = encoding.event_value(event, self.settings)
         return _send(self.event_sender(), None if key is None else _bytes(key), value)
 
-    def publish_many(self, events: Iterable[EventInput], *, keys: Iterable[str | bytes | None] | None = None) -> int:
+    def publish_many(
+        self, events: Iterable[EventInput] | Table, *, keys: Iterable[str | bytes | None] | None = None
+    ) -> int:
         """Send events and return their number. This is much faster than calling `publish` in a loop.
 
         ``keys`` has one key, or None, for each event.
@@ -214,7 +217,8 @@ class Client(Closeable):
             raise TypeError("publish_many takes an iterable of events; use publish for a single event")
         if isinstance(keys, str | bytes):
             raise TypeError("keys takes one key for each event; pass a list")
-        pairs = ((event, None) for event in events) if keys is None else zip(events, keys, strict=True)
+        rows = iterate_rows(events)
+        pairs = ((event, None) for event in rows) if keys is None else zip(rows, keys, strict=True)
         with self.event_sender() as sender:
             for position, (event, key) in enumerate(pairs):
                 try:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import Any
 
@@ -11,7 +10,7 @@ from tocsin.index.api.conversion import EventInput
 from tocsin.schemas import records
 from tocsin.schemas.codecs.json_codec import decode_event, decode_id, decode_subscription
 from tocsin.schemas.codecs.wire_subscription import Warn
-from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.config.settings import Settings
 
 Body = str | Mapping[str, Any] | bytes
@@ -41,12 +40,7 @@ def subscription_value(body: Body, options: Mapping[str, Any]) -> bytes:
     if not isinstance(body, str | Mapping):
         raise TypeError(f"expected a filter or the fields of a subscription, not {body!r:.60}")
     fields = {"filter": body, **options} if isinstance(body, str) else {**body, **options}
-    try:  # not with msgspec, which would turn NaN into null instead of leaving it to be rejected
-        return conversion.to_utf8(
-            json.dumps(fields, ensure_ascii=False, separators=(",", ":"), default=conversion.to_json_value)
-        )
-    except (TypeError, ValueError, RecursionError) as error:
-        raise ValidationError("subscription.json", f"the subscription cannot be converted to JSON: {error}") from None
+    return conversion.to_subscription_text(fields)
 
 
 def check_subscription(id_: str, value: bytes, settings: Settings, warn: Warn | None = None) -> records.Subscription:

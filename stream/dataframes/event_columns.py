@@ -23,6 +23,9 @@ JSON_OPTIONS = {
 }
 
 _PLAIN_KEYS = st.StringType, st.NumericType, st.BooleanType
+_INTERVALS = st.DayTimeIntervalType, st.YearMonthIntervalType, st.CalendarIntervalType
+_DOUBLE_DIGITS = 15
+"""A double holds every integer with this many digits."""
 
 
 def event_json(events: DataFrame, json: str | Column | None, columns: Sequence[str] | None) -> Column:
@@ -90,7 +93,8 @@ def _json_struct(kind: st.StructType, column: Callable[[str], Column]) -> Column
 def _json_value(value: Column, kind: st.DataType) -> Column:
     """Prepare a value for ``to_json``, at any depth.
 
-    That would write NaN and infinities as strings, and the keys of maps in their internal form, such as day numbers.
+    That would write NaN, infinities and intervals as strings, whole decimals with a fraction of zeros, and the keys of
+    maps in their internal form, such as day numbers.
     """
     if _is_plain(kind):
         return value
@@ -101,9 +105,26 @@ def _json_value(value: Column, kind: st.DataType) -> Column:
             return sf.transform(value, lambda element: _json_value(element, kind.elementType))
         case st.MapType():
             if not isinstance(kind.keyType, _PLAIN_KEYS):
-                value = sf.transform_keys(value, lambda key, _: _json_text(key))
+                value = sf.transform_keys(value, lambda key, _: _json_text(_json_value(key, kind.keyType)))
             return sf.transform_values(value, lambda _, entry: _json_value(entry, kind.valueType))
+        case st.DecimalType():
+            return value.cast("variant")  # which is written without trailing zeros
+        case st.DayTimeIntervalType():
+            return value.cast(st.DayTimeIntervalType()).cast("decimal(25, 6)")  # the unit is that of the last field
+        case st.YearMonthIntervalType():
+            return _calendar_interval(value, value.cast(st.YearMonthIntervalType()).cast("int"), sf.lit(0), sf.lit(0))
+        case st.CalendarIntervalType():
+            years, months, days, hours, minutes, seconds = (
+                sf.extract(sf.lit(part), value).cast("double") for part in ("Y", "MON", "D", "H", "M", "S")
+            )
+            milliseconds = sf.round(((hours * 60 + minutes) * 60 + seconds) * 1000, 3)
+            return _calendar_interval(value, years * 12 + months, days, milliseconds)
     return sf.when(sf.abs(value) < math.inf, value)  # in Spark, NaN is greater than infinity
+
+
+def _calendar_interval(value: Column, months: Column, days: Column, milliseconds: Column) -> Column:
+    parts = months.alias("months"), days.alias("days"), milliseconds.alias("milliseconds")
+    return sf.when(value.isNotNull(), sf.struct(*parts))
 
 
 def _json_text(key: Column) -> Column:
@@ -119,4 +140,6 @@ def _is_plain(kind: st.DataType) -> bool:
             return _is_plain(kind.elementType)
         case st.MapType():
             return isinstance(kind.keyType, _PLAIN_KEYS) and _is_plain(kind.valueType)
-    return not isinstance(kind, st.FloatType | st.DoubleType)
+        case st.DecimalType():
+            return kind.scale == 0 or kind.precision - kind.scale <= _DOUBLE_DIGITS
+    return not isinstance(kind, (st.FloatType, st.DoubleType, *_INTERVALS))

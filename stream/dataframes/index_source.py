@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from tocsin.index.api.matcher import Matcher
+from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -49,13 +50,10 @@ class IndexSource:
     def of(cls, subscriptions: Matcher | AnyPath) -> IndexSource:
         """Copy a matcher, or check a directory so that a wrong one fails on the driver."""
         if isinstance(subscriptions, Matcher):
-            with tempfile.TemporaryDirectory(prefix="tocsin-") as folder:
-                subscriptions.save(folder)
-                paths = (path for path in Path(folder).rglob("*") if path.is_file())
-                return cls(uuid.uuid4().hex, {str(path.relative_to(folder)): path.read_bytes() for path in paths})
+            return cls(uuid.uuid4().hex, pack(subscriptions.save))
         if not isinstance(subscriptions, str | PathLike):
             raise TypeError(
-                f"subscriptions must be a DataFrame, a tocsin.Matcher or an index directory, not "
+                f"subscriptions must be a Spark DataFrame, a tocsin.Matcher or an index directory, not "
                 f"{type(subscriptions).__name__}"
             )
         root = IndexDirectory.of(subscriptions).root
@@ -86,15 +84,9 @@ def _loader(address: str) -> IndexLoader:
 
 @lru_cache(OPEN_INDEXES)
 def _open_copy(source: IndexSource) -> Snapshot:
-    """Open a copy through temporary files. Memory maps outlive their files, so a killed worker leaves none behind."""
     files = source.files
     if source.is_artifact:
         from pyspark import SparkFiles
 
         files = msgspec.msgpack.decode(Path(SparkFiles.get(source.name)).read_bytes())
-    with tempfile.TemporaryDirectory(prefix="tocsin-") as folder:
-        for name, content in files.items():
-            path = Path(folder, name)
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(content)
-        return IndexLoader(folder).load().snapshot()
+    return unpack(files, lambda folder: IndexLoader(folder).load().snapshot())

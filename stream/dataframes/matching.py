@@ -66,6 +66,11 @@ def match(
     TocsinError
         A column is unsuitable, two subscriptions have the same id, or the directory has no index.
     """
+    if not isinstance(events, DataFrame):
+        raise TypeError(
+            f"events must be a Spark DataFrame, not {type(events).__module__}.{type(events).__name__}; convert it with "
+            "spark.createDataFrame, or pass a pandas or Arrow table to tocsin.Matcher.match_many"
+        )
     for name in events.columns:
         if name.lower() in (MATCHES, ERROR):
             raise TocsinError(f"the events already have a column {name!r}, which the result needs; rename it")

@@ -1,0 +1,95 @@
+"""Conversion of Arrow columns to values that have the same meaning in JSON; ``docs/values.md`` has the table.
+
+Arrow's own conversion needs pandas for nanoseconds, and raises for a time outside the years 1 to 9999.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from itertools import islice
+from typing import Any, Final
+
+import pyarrow as pa
+
+from tocsin.schemas.codecs.scalars import bytes_value, exact_integer, timestamp_value
+
+_DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
+_DAY: Final = 86_400_000_000
+_BINARY: Final = (pa.binary(), pa.large_binary(), pa.binary_view())
+
+
+def arrow_rows(batch: pa.RecordBatch) -> list[dict[str, Any]]:
+    """Return the rows of a batch, converted one column at a time."""
+    return _objects(batch.schema.names, batch.columns, batch.num_rows)
+
+
+def arrow_values(array: pa.Array) -> list[Any]:
+    """Return the values of a column. Null is None."""
+    kind = array.type
+    if pa.types.is_dictionary(kind):
+        return arrow_values(array.dictionary_decode())
+    if isinstance(kind, pa.BaseExtensionType) and kind.extension_name not in ("arrow.uuid", "arrow.bool8"):
+        return arrow_values(array.storage)
+    if pa.types.is_struct(kind):
+        objects = _objects([field.name for field in kind], array.flatten(), len(array))
+        return [fields if valid else None for fields, valid in zip(objects, array.is_valid().to_pylist(), strict=True)]
+    if pa.types.is_map(kind):
+        return _each(array.cast(pa.list_(kind.field(0).type)), _map)
+    if hasattr(array, "value_lengths") or pa.types.is_fixed_size_list(kind):
+        items = iter(arrow_values(array.flatten()))
+        return _each(array.value_lengths(), lambda length: list(islice(items, length)))
+    return _temporal_values(array) if pa.types.is_temporal(kind) else _scalar_values(array)
+
+
+def _scalar_values(array: pa.Array) -> list[Any]:
+    kind = array.type
+    if pa.types.is_floating(kind) and kind.bit_width < 64:  # 19.99, not 19.989999771118164; null becomes NaN
+        return [None if number != number else float(str(number)) for number in array.to_numpy(zero_copy_only=False)]
+    values: list[Any] = array.to_pylist()
+    if pa.types.is_decimal(kind):
+        return _convert(values, exact_integer)
+    return _convert(values, bytes_value) if kind in _BINARY or pa.types.is_fixed_size_binary(kind) else values
+
+
+def _temporal_values(array: pa.Array) -> list[Any]:
+    kind = array.type
+    if pa.types.is_date(kind):
+        days = array.cast(pa.date32(), safe=False).view(pa.int32())
+        return _each(days, lambda day: timestamp_value(day * _DAY)[:10])
+    if pa.types.is_time(kind):
+        return _convert(array.cast(pa.time64("us"), safe=False).to_pylist(), str)
+    if pa.types.is_interval(kind):
+        return _convert(array.to_pylist(), _interval)
+    digits = _DIGITS[kind.unit]
+    if pa.types.is_duration(kind):
+        return _each(array.view(pa.int64()), lambda ticks: ticks / 10**digits)
+    return _each(array.view(pa.int64()), lambda ticks: _timestamp(ticks * 10 ** (9 - digits)))
+
+
+def _timestamp(nanoseconds: int) -> str:
+    """Format a time with nine, six or no fractional digits."""
+    if nanoseconds % 1000:
+        return timestamp_value(nanoseconds, 9)
+    return timestamp_value(nanoseconds // 1000).replace(".000000Z", "Z")
+
+
+def _interval(span: Any) -> dict[str, float]:
+    return {"months": span.months, "days": span.days, "milliseconds": span.nanoseconds / 10**6}
+
+
+def _map(entries: list[dict[str, Any]]) -> dict[str, Any]:
+    pairs = (entry.values() for entry in entries)
+    return {str(key).lower() if isinstance(key, bool) else str(key): item for key, item in pairs}
+
+
+def _objects(names: Sequence[str], columns: Sequence[pa.Array], count: int) -> list[dict[str, Any]]:
+    rows = zip(*map(arrow_values, columns), strict=True) if columns else [()] * count
+    return [dict(zip(names, cells, strict=True)) for cells in rows]
+
+
+def _each(array: pa.Array, function: Callable[[Any], Any]) -> list[Any]:
+    return _convert(arrow_values(array), function)
+
+
+def _convert(values: list[Any], function: Callable[[Any], Any]) -> list[Any]:
+    return [None if value is None else function(value) for value in values]

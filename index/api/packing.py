@@ -1,0 +1,31 @@
+"""A saved index as bytes. Pickles, copies and Spark's queries carry this, so they keep all that a save does."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import TypeVar
+
+Loaded = TypeVar("Loaded")
+
+
+def pack(save: Callable[[str], None]) -> dict[str, bytes]:
+    """Return the content of each file that ``save`` writes to an empty directory, by relative path."""
+    with tempfile.TemporaryDirectory(prefix="tocsin-") as folder:
+        save(folder)
+        paths = (path for path in Path(folder).rglob("*") if path.is_file())
+        return {str(path.relative_to(folder)): path.read_bytes() for path in paths}
+
+
+def unpack(files: Mapping[str, bytes], load: Callable[[str], Loaded]) -> Loaded:
+    """Return what ``load`` reads from a temporary directory with these files.
+
+    Memory maps outlive their files, so the directory is removed at once and a killed process leaves nothing behind.
+    """
+    with tempfile.TemporaryDirectory(prefix="tocsin-") as folder:
+        for name, content in files.items():
+            path = Path(folder, name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+        return load(folder)

@@ -1,0 +1,188 @@
+"""Conversion of Python objects to values that have the same meaning in JSON; ``docs/values.md`` has the table.
+
+pandas, pydantic and PySpark are optional or slow to import, so their objects are recognised without importing them.
+"""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+import sys
+from collections.abc import Callable, Iterable, Mapping
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from fractions import Fraction
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
+from pathlib import PurePath
+from typing import Any, Final
+from uuid import UUID
+
+import msgspec
+import numpy as np
+
+from tocsin.index.api.tables import is_table
+from tocsin.schemas.codecs.scalars import exact_integer
+
+ENCODING_ERRORS: Final = (TypeError, ValueError, RecursionError)
+
+_NATIVE: Final = frozenset(
+    {str, int, float, bool, type(None), bytes, bytearray, memoryview, date, datetime, time, UUID}
+)
+"""The scalar types that msgspec writes as the table demands."""
+
+_SECOND: Final = timedelta(seconds=1)
+_MAX_PATH_PARTS: Final = 12
+
+
+def normalise(value: Any) -> Any:
+    """Return a value with its parts converted at any depth. A part of an unknown type is left to the encoder.
+
+    An encoder's hook cannot do this, because msgspec does not call it for durations, decimals and named tuples.
+    """
+    kind = type(value)
+    if kind in _NATIVE:
+        return value
+    if kind is dict:
+        if _NATIVE.issuperset(map(type, value.values())):
+            return value
+        return dict(zip(value, map(normalise, value.values()), strict=True))
+    if kind is list:
+        return value if _NATIVE.issuperset(map(type, value)) else list(map(normalise, value))
+    if isinstance(value, Decimal) and value.is_finite():
+        return exact_integer(value)  # msgspec keeps all digits of a fraction
+    if (names := _field_names(value)) is not None:
+        return _normalise_fields(value, names)
+    converted = _convert(value)
+    return value if converted is NotImplemented else normalise(converted)
+
+
+def to_json_value(value: object) -> object:
+    """Convert a value that the JSON encoders do not know."""
+    if (converted := _convert(value)) is not NotImplemented:
+        return converted
+    if is_table(value):
+        raise TypeError("a table holds several events; pass it to match_many or publish_many")
+    raise TypeError(f"a value of type {type(value).__name__} is not supported; convert it to a string or a number")
+
+
+def locate_failure(value: Any, encode: Callable[[Any], object]) -> str:
+    """Return the path, such as ``$.legs[1].to``, of the innermost part of a value that ``encode`` rejects."""
+
+    def fails(part: Any) -> bool:
+        try:
+            encode(part)
+        except ENCODING_ERRORS:
+            return True
+        return False
+
+    path = "$"
+    for _ in range(_MAX_PATH_PARTS):  # a value can contain itself
+        found = next(((step, part) for step, part in _parts(value) if fails(part)), None)
+        if found is None:
+            break
+        path, value = path + found[0], found[1]
+    return path
+
+
+def _parts(value: Any) -> Iterable[tuple[str, Any]]:
+    """Return the members or items of a value, each with its step of a path."""
+    if (names := _field_names(value)) is not None:
+        value = {name: getattr(value, name, None) for name in names}
+    try:
+        value = _convert(value)
+    except ENCODING_ERRORS:
+        return ()
+    if isinstance(value, dict):
+        return ((f".{name!s:.60}", member) for name, member in value.items())
+    return ((f"[{number}]", item) for number, item in enumerate(value)) if isinstance(value, list) else ()
+
+
+def _field_names(value: Any) -> Iterable[str] | None:
+    """Return the fields of a dataclass, an attrs class or a struct, which msgspec writes as objects."""
+    kind = type(value)
+    if dataclasses.is_dataclass(kind):
+        return [field.name for field in dataclasses.fields(kind)]
+    if hasattr(kind, "__attrs_attrs__"):
+        return [field.name for field in kind.__attrs_attrs__]
+    return getattr(kind, "__struct_fields__", None)
+
+
+def _normalise_fields(value: Any, names: Iterable[str]) -> Any:
+    """Return a copy with converted fields. It keeps its class, whose options, such as renamed fields, still apply."""
+    assign: Any = msgspec.structs.force_setattr if isinstance(value, msgspec.Struct) else object.__setattr__
+    result = value
+    for name in names:
+        old = getattr(value, name, None)
+        if old is not msgspec.UNSET and (new := normalise(old)) is not old:
+            result = copy.copy(value) if result is value else result
+            assign(result, name, new)
+    return result
+
+
+def _convert(value: Any) -> Any:
+    """Convert the outermost level of a value, or return NotImplemented."""
+    if isinstance(value, np.generic | np.ndarray):
+        return _convert_numpy(value)
+    if isinstance(value, Mapping):
+        return dict(value)
+    for convert in (_convert_scalar, _convert_pandas, _convert_record):
+        if (converted := convert(value)) is not NotImplemented:
+            return converted
+    return list(value) if isinstance(value, list | tuple | set | frozenset) else NotImplemented
+
+
+def _convert_scalar(value: Any) -> Any:
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, date):
+        return value.isoformat() if value == value else None  # pandas.NaT is a datetime that differs from itself
+    if isinstance(value, timedelta):
+        return value / _SECOND  # total_seconds would drop the nanoseconds of pandas
+    if isinstance(value, Decimal):
+        return number if isinstance(number := exact_integer(value), int) else float(value)
+    if isinstance(value, Fraction):
+        return value.numerator if value.denominator == 1 else float(Decimal(value.numerator) / value.denominator)
+    if isinstance(value, IPv4Address | IPv6Address | IPv4Network | IPv6Network | PurePath):
+        return str(value)
+    return NotImplemented
+
+
+def _convert_numpy(value: Any) -> Any:
+    if isinstance(value, np.floating):
+        return float(str(value))  # float32(19.99) must equal the 19.99 of a filter
+    if isinstance(value, np.timedelta64):  # before the integers, to which it belongs
+        return None if np.isnat(value) else float(value / np.timedelta64(1, "s"))
+    if isinstance(value, np.integer | np.bool_ | np.str_ | np.bytes_):
+        return value.item()
+    if isinstance(value, np.datetime64):
+        return None if np.isnat(value) else str(np.datetime_as_string(value, "us", "UTC"))
+    if isinstance(value, np.ndarray):
+        return list(value) if value.ndim else None if value is np.ma.masked else value[()]
+    return {name: value[name] for name in value.dtype.names} if value.dtype.names else NotImplemented
+
+
+def _convert_pandas(value: Any) -> Any:
+    if (pandas := sys.modules.get("pandas")) is None:
+        return NotImplemented
+    if value is pandas.NA:
+        return None
+    if isinstance(value, pandas.Series):  # a row has names; a column has positions
+        is_column = value.index.dtype.kind in "iu"
+        return list(value.array) if is_column else dict(zip(value.index, value.array, strict=True))
+    return list(value) if isinstance(value, pandas.Index | pandas.api.extensions.ExtensionArray) else NotImplemented
+
+
+def _convert_record(value: Any) -> Any:
+    kind = type(value)
+    if hasattr(kind, "model_dump"):  # pydantic
+        return value.model_dump()
+    if kind.__module__.partition(".")[0] in ("pydantic", "pydantic_core"):  # such as a URL
+        return str(value)
+    if hasattr(kind, "_asdict"):  # a named tuple, or a row of SQLAlchemy
+        return value._asdict()
+    if hasattr(kind, "asDict") and hasattr(value, "__fields__"):  # a row of Spark
+        return value.asDict()
+    if hasattr(kind, "keys") and hasattr(kind, "__getitem__") and not is_table(value):  # such as a row of sqlite3
+        return dict(value)
+    return NotImplemented

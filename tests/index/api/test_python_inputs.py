@@ -1,0 +1,203 @@
+"""A matcher takes the objects, rows and tables that Python programs have, and can be pickled and copied."""
+
+import copy
+import dataclasses
+import enum
+import ipaddress
+import pickle
+import sqlite3
+import tempfile
+from collections import OrderedDict, namedtuple
+from datetime import timedelta
+from decimal import Decimal
+from fractions import Fraction
+from pathlib import PurePosixPath
+
+import attrs
+import msgspec
+import numpy as np
+import pandas as pd
+import pyarrow as pa
+import pydantic
+import pytest
+from pyspark.sql import Row
+
+from tocsin import Limits, Matcher, TocsinError, ValidationError
+from tocsin.index.api.conversion import to_event_text
+
+MINUTE = timedelta(minutes=1)
+Stop = namedtuple("Stop", "gate wait")
+Wait = enum.Enum("Wait", {"SHORT": MINUTE})
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class DataStop:
+    gate: str
+    wait: object
+
+
+@attrs.frozen
+class AttrsStop:
+    gate: str
+    wait: object
+
+
+class StructStop(msgspec.Struct, frozen=True, rename={"door": "gate"}):
+    door: str
+    wait: object
+    unset: object = msgspec.UNSET
+
+
+class ModelStop(pydantic.BaseModel):
+    gate: str
+    wait: timedelta
+
+
+def sqlite_row():
+    connection = sqlite3.connect(":memory:")
+    connection.row_factory = sqlite3.Row
+    row = connection.execute("select 'B7' gate, 60 wait").fetchone()
+    connection.close()
+    return row
+
+
+def as_json(event):
+    return msgspec.json.decode(to_event_text(event))
+
+
+def matcher_of(text, **options):
+    matcher = Matcher(**options)
+    matcher.add("s", text, priority=2, labels={"desk": "ops"})
+    return matcher
+
+
+FRAME = pd.DataFrame({"gate": ["B7"], "wait": [MINUTE]})
+RECORDS = [
+    *(kind("B7", MINUTE) for kind in (Stop, DataStop, AttrsStop, StructStop)),
+    *(kind(gate="B7", wait=MINUTE) for kind in (ModelStop, Row, OrderedDict)),
+    *(FRAME.iloc[0], next(FRAME.itertuples(index=False)), FRAME.to_records(index=False)[0], sqlite_row()),
+]
+
+
+@pytest.mark.parametrize("record", RECORDS, ids=lambda record: type(record).__name__)
+def test_a_record_keeps_its_field_names_at_any_depth(record):
+    stop, before = {"gate": "B7", "wait": 60}, repr(record)
+    assert as_json(record) == stop
+    assert as_json({"legs": [DataStop("A1", (record,))]}) == {"legs": [{"gate": "A1", "wait": [stop]}]}
+    assert repr(record) == before
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        *((missing, None) for missing in (pd.NA, pd.NaT, np.timedelta64("NaT", "s"), np.ma.masked, Decimal("NaN"))),
+        *((pd.Timedelta(5, "ns"), 5e-9), (np.timedelta64(2, "D"), 172_800), (Wait.SHORT, 60), ({MINUTE}, [60])),
+        *((Decimal("1E+18"), 10**18), (Fraction(1, 4), 0.25), (Fraction(2**62 + 1), 2**62 + 1)),
+        *((ipaddress.ip_address("::1"), "::1"), (ipaddress.ip_network("10.0.0.0/8"), "10.0.0.0/8")),
+        *((PurePosixPath("/a/b"), "/a/b"), (pydantic.AnyUrl("https://example.org/a"), "https://example.org/a")),
+        *((pd.Series([1, 2]), [1, 2]), (pd.array([1, None]), [1, None]), (pd.Index(["a"]), ["a"])),
+    ],
+    ids=repr,
+)
+def test_values_of_libraries_are_converted(value, expected):
+    assert as_json({"v": value}) == {"v": expected}
+
+
+@pytest.mark.parametrize(
+    ("event", "path"),
+    [
+        ({"a": 1, "legs": [{"to": "x"}, {"to": object()}]}, "$.legs[1].to"),
+        (DataStop("B7", Stop("A1", 1j)), "$.wait.wait"),
+        ({"term": np.timedelta64(1, "M")}, "$.term"),
+        ({"note": "\ud83d"}, "$.note"),
+        ({"grid": {(1, 2): 3}}, "$.grid"),
+    ],
+)
+def test_a_conversion_error_names_the_field(event, path):
+    with pytest.raises(ValidationError) as caught:
+        to_event_text(event)
+    assert (caught.value.code, caught.value.path) == ("event.json", path)
+    assert repr(path[2:]) in caught.value.message
+
+
+def test_an_event_that_contains_itself_is_rejected():
+    event = {}
+    event["again"] = event
+    with pytest.raises(ValidationError, match="contains itself"):
+        to_event_text(event)
+
+
+def test_a_subscription_with_nan_names_the_field():
+    with pytest.raises(ValidationError, match=r"the field 'priority'.*NaN"):
+        Matcher().add_many({"s": {"filter": "a = 1", "priority": float("nan")}})
+
+
+FLIGHTS = pd.DataFrame({"id": [2**62 + 1, 2**62], "fare": np.float32([19.99, 19.99]), "gate": pd.array([None, None])})
+ARROW = pa.Table.from_pandas(FLIGHTS)
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        *(FLIGHTS, FLIGHTS.set_index("id"), FLIGHTS.astype({"id": "Int64", "fare": "Float32"})),
+        *(ARROW, ARROW.to_batches()[0], ARROW.to_pandas(types_mapper=pd.ArrowDtype), FLIGHTS.to_records()),
+    ],
+    ids=range(7),
+)
+def test_each_row_of_a_table_is_an_event(table):
+    matcher = matcher_of(f"id = {2**62 + 1} and fare = 19.99 and gate is null")
+    assert list(map(len, matcher.match_many(table))) == [1, 0]
+
+
+def test_tables_of_unusual_shapes():
+    matcher = matcher_of("geo.lat = 1 or geo not exists and n not exists")
+    assert list(map(len, matcher.match_many(pd.DataFrame({("geo", "lat"): [1, 2], ("n", ""): [3, 4]})))) == [1, 0]
+    assert list(map(len, matcher.match_many(pd.DataFrame(index=range(2))))) == [1, 1]
+    assert list(map(len, matcher.match_many(pd.Series(['{"n": 1}', "{}"])))) == [0, 1]
+    for twice in (pd.DataFrame([[1, 2]], columns=["a", "a"]), pa.table([[1], [2]], names=["a", "a"])):
+        with pytest.raises(TocsinError, match="2 columns named 'a'"):
+            matcher.match_many(twice)
+    for table in (FLIGHTS, ARROW):
+        with pytest.raises(ValidationError, match="match_many"):
+            matcher.match(table)
+
+
+def test_empty_cells_in_a_table_of_subscriptions_are_omitted_fields():
+    rules = pd.DataFrame([{"id": 1, "filter": "a = 1", "priority": 2}, {"id": 2, "filter": "a = 1", "mode": "all"}])
+    matcher = Matcher()
+    matcher.add_many(rules)
+    assert [(match.id, match.score) for match in matcher.match({"a": 1})] == [("1", 3), ("2", 1)]
+    with pytest.raises(TocsinError, match="no column 'id'"):
+        matcher.add_many(rules.drop(columns="id"))
+
+
+def through_pickle(value):
+    return pickle.loads(pickle.dumps(value))
+
+
+@pytest.mark.parametrize("duplicate", [through_pickle, copy.copy, copy.deepcopy])
+def test_a_copy_is_complete_and_independent(duplicate, tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    original = matcher_of("a = 1", limits=Limits(record_bytes=200))
+    original.add("gone", "a = 1")
+    original.match({})
+    original.remove("gone")
+    twin = duplicate(duplicate(original))
+    assert list(tmp_path.iterdir()) == []
+    assert twin.match({"a": 1}) == original.match({"a": 1}) != []
+    twin.add("new", "a = 1")
+    assert (len(original), len(twin), len(duplicate(Matcher()))) == (1, 2, 0)
+    with pytest.raises(ValidationError, match="at most 200"):
+        twin.match({"a": "x" * 200})
+
+
+def test_a_pickled_view_keeps_its_version_and_still_follows_its_directory(tmp_path):
+    matcher_of("a = 1").save(tmp_path)
+    view = Matcher.open(tmp_path)
+    matcher_of("a = 2").save(tmp_path)
+    assert through_pickle(view.match)({"a": 1})
+    twin = through_pickle(view)
+    twin.refresh()
+    assert twin.match({"a": 2})
+    with pytest.raises(TocsinError, match="read-only"):
+        twin.remove("s")
