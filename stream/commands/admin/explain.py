@@ -16,7 +16,14 @@ from tocsin.stream.commands.support.open_index import (
     open_snapshot,
     with_progress,
 )
-from tocsin.stream.commands.support.options import ConfigOption, JsonOption, SetOption, printable, write_line
+from tocsin.stream.commands.support.options import (
+    ConfigOption,
+    JsonOption,
+    RecordsOption,
+    SetOption,
+    printable,
+    write_line,
+)
 from tocsin.stream.common.console import console
 from tocsin.stream.common.wording import format_count
 
@@ -58,6 +65,7 @@ def explain(
     version: VersionOption = None,
     config: ConfigOption = None,
     overrides: SetOption = None,
+    records: RecordsOption = None,
 ) -> None:
     """Show why an indexed subscription does or does not match an event. Needs no broker.
 
@@ -68,7 +76,7 @@ def explain(
     settings, snapshot = open_snapshot(context, index, version, config, overrides)
     from tocsin.stream.commands.support.inputs.reader import read_event
 
-    event = read_event(_event_file(first, second), settings.limits, event_time(time))
+    event = read_event(_event_file(first, second), settings.limits, event_time(time), records)
     if second is None:
         _explain_nearest(snapshot, event, limit, json)
     else:

@@ -12,6 +12,7 @@ from tocsin.stream.commands.support.options import (
     ConfigOption,
     JsonOption,
     ModeOption,
+    RecordsOption,
     SetOption,
     ThresholdOption,
     load,
@@ -50,6 +51,7 @@ def preview(
     json: JsonOption = False,
     config: ConfigOption = None,
     overrides: SetOption = None,
+    records: RecordsOption = None,
 ) -> None:
     """Run a filter over the latest events, or a random sample of a file, without subscribing. Needs no job.
 
@@ -66,18 +68,18 @@ def preview(
 
     subscription = parse_subscription(read_argument(filter_), settings, mode, threshold)
     warn_if_constant(subscription)
-    report = report_preview(subscription, draw_sample(events_file, settings, sample), show)
+    report = report_preview(subscription, draw_sample(events_file, settings, sample, records), show)
     if json:
         write_line(msgspec.json.encode(report))
     else:
         _print_report(report)
 
 
-def draw_sample(file: str | None, settings: Settings, size: int) -> Sample:
+def draw_sample(file: str | None, settings: Settings, size: int, records: str | None = None) -> Sample:
     """Return a random sample of a file's events, or the latest events of the topic. Fail if there are none."""
     from tocsin.stream.commands.support.sample import sample_of_file, sample_of_topic
 
-    sample = sample_of_topic(settings, size) if file is None else sample_of_file(file, settings, size, seed=0)
+    sample = sample_of_topic(settings, size) if file is None else sample_of_file(file, settings, size, 0, records)
     if sample.refused:
         print_message(f"skipped {format_count(sample.refused, 'record')} that the job would reject")
     if not sample.events:

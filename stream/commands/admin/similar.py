@@ -17,6 +17,7 @@ from tocsin.stream.commands.support.open_index import (
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     JsonOption,
+    RecordsOption,
     SetOption,
     print_message,
     printable,
@@ -49,6 +50,7 @@ def similar(
         bool, typer.Option("--recent", help="Also compare the matches on the latest events of the events topic.")
     ] = False,
     sample: Annotated[int, typer.Option(min=1, metavar="N", help="Number of events to compare on.")] = 1000,
+    records: RecordsOption = None,
 ) -> None:
     """List the indexed subscriptions that are equivalent to a filter, then the most similar ones.
 
@@ -71,7 +73,7 @@ def similar(
 
     shared = None
     if events is not None or recent:
-        shared = find_shared_matches(snapshot, wanted, draw_sample(events, settings, sample).events)
+        shared = find_shared_matches(snapshot, wanted, draw_sample(events, settings, sample, records).events)
     locations = live_addresses(snapshot)
     found = find_similar(
         with_progress(read_subscriptions(snapshot, locations), len(locations), "comparing"), wanted, limit, shared

@@ -11,6 +11,7 @@ from tocsin.stream.commands.support.open_index import IndexOption, VersionOption
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     JsonOption,
+    RecordsOption,
     SetOption,
     lower_priority,
     print_message,
@@ -47,6 +48,7 @@ def verify(
     version: VersionOption = None,
     config: ConfigOption = None,
     overrides: SetOption = None,
+    records: RecordsOption = None,
 ) -> None:
     """Compare the index's matches for real events with brute-force evaluation of every subscription.
 
@@ -62,7 +64,7 @@ def verify(
     if events_file is None:
         chosen = sample_of_topic(settings, sample)
     else:
-        chosen = sample_of_file(events_file, settings, sample, seed)
+        chosen = sample_of_file(events_file, settings, sample, seed, records)
     if chosen.refused:
         print_message(f"skipped {format_count(chosen.refused, 'record')} that the job would reject")
     if not chosen.events:

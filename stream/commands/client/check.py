@@ -12,6 +12,7 @@ from tocsin.stream.commands.client.terms import TermWeightsOption, weigh_subscri
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     ModeOption,
+    RecordsOption,
     SetOption,
     ThresholdOption,
     load,
@@ -47,6 +48,7 @@ def check(
     config: ConfigOption = None,
     overrides: SetOption = None,
     term_weights: TermWeightsOption = None,
+    records: RecordsOption = None,
 ) -> None:
     """Test whether a filter matches an event and print the score. Needs no broker.
 
@@ -59,7 +61,7 @@ def check(
     from tocsin.index.reference.oracle import as_score, match_subscription
     from tocsin.stream.commands.support.inputs.reader import read_event
 
-    event = read_event(event_file, settings.limits)
+    event = read_event(event_file, settings.limits, records=records)
     warn_if_constant(subscription)
     points = match_subscription(subscription, event)
     typer.echo("no match" if points is None else f"match, score {format_score(as_score(points))}")

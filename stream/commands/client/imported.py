@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from tocsin.stream.commands.support.options import print_message
+from tocsin.stream.commands.support.options import print_warning
+
+__all__ = ["imported_record", "print_warning"]
 
 
 def imported_record(text: str) -> dict[str, Any] | None:
@@ -16,8 +18,3 @@ def imported_record(text: str) -> dict[str, Any] | None:
     except (msgspec.DecodeError, RecursionError):
         return None
     return fields if fields.keys() & {"event_pattern", "bool_query"} else None
-
-
-def print_warning(message: str) -> None:
-    """Print a warning of the subscription decoder."""
-    print_message(f"tocsin: warning: {message}")

@@ -9,7 +9,7 @@ import typer
 
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.commands.support.json_lines import Progress, open_lines, reading_progress
-from tocsin.stream.commands.support.options import ConfigOption, SetOption, load, print_message
+from tocsin.stream.commands.support.options import ConfigOption, RecordsOption, SetOption, load, print_message
 from tocsin.stream.common.wording import format_count
 
 if TYPE_CHECKING:
@@ -44,6 +44,7 @@ def publish(
     text_column: Annotated[
         list[str] | None, typer.Option(metavar="NAME", help="Keep this CSV column as text. Repeatable.")
     ] = None,
+    records: RecordsOption = None,
 ) -> None:
     """Publish events from a JSON, CSV or Parquet file, or from an RSS or Atom file.
 
@@ -62,7 +63,8 @@ def publish(
         run = _Publisher(settings, sender, key_field, skip_bad, rate)
         try:
             with sender, reading_progress(lines, "publishing", "events") as progress:
-                run.send_all(RecordReader(lines, settings.limits, text_columns=text_column or ()), progress)
+                reader = RecordReader(lines, settings.limits, text_columns=text_column or (), records=records)
+                run.send_all(reader, progress)
         finally:  # report the acknowledged count even after an error or Ctrl-C
             skipped = f", skipped {format_count(run.skipped, f'bad {run.unit}')}" if run.skipped else ""
             keyless = f"; {run.keyless:,} had no {key_field!r} and got no key" if run.keyless else ""

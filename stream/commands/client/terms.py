@@ -10,6 +10,7 @@ import typer
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.options import (
     ConfigOption,
+    RecordsOption,
     SetOption,
     load,
     print_message,
@@ -39,6 +40,7 @@ def terms_learn(
     sample: Annotated[int, typer.Option(min=2, metavar="N", help="Maximum number of events to learn from.")] = 50_000,
     config: ConfigOption = None,
     overrides: SetOption = None,
+    records: RecordsOption = None,
 ) -> None:
     """Learn keyword weights from events and print them as JSON.
 
@@ -53,7 +55,7 @@ def terms_learn(
     from tocsin.stream.commands.support.open_index import with_progress
     from tocsin.stream.commands.support.sample import sample_of_file, sample_of_topic
 
-    drawn = sample_of_topic(settings, sample) if file is None else sample_of_file(file, settings, sample, seed=0)
+    drawn = sample_of_topic(settings, sample) if file is None else sample_of_file(file, settings, sample, 0, records)
     if drawn.refused:
         print_message(f"skipped {format_count(drawn.refused, 'record')} that could not be read as an event")
     events = with_progress(drawn.events, len(drawn.events), "reading words")

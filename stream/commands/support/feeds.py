@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import io
 import re
+from collections.abc import Iterator
 from html.parser import HTMLParser
 from typing import Any
 from xml.parsers import expat
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.commands.support.feed_dates import parse_feed_date
+from tocsin.stream.commands.support.options import print_warning
 
-_FEED_START = re.compile(rb"(?i)(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)?\s*<(?:\?xml|!|rss|feed|html|\w+:)")
+_FEED_START = re.compile(rb"(?i)(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)?\s*<(?:\?|!|rss|feed|html|\w+:)")
 _LEADING_SPACE = re.compile(rb"\A(\xef\xbb\xbf)?\s+")
 _INLINE_TAGS = frozenset({"a", "abbr", "b", "code", "em", "i", "mark", "small", "span", "strong", "sub", "sup", "u"})
 _REMEDY = "nothing was published; download the feed again, or correct it"
@@ -51,7 +54,24 @@ def read_feed(data: bytes) -> list[dict[str, Any]]:
         skipped_lines = data[: len(data) - len(document)].count(b"\n")
         raise TocsinError(f"the feed is not well-formed XML: {_locate(document, skipped_lines) or error}; {_REMEDY}")
     source = _to_text(parsed.feed.get("title_detail"))
-    return [_to_event(entry, source) for entry in parsed.entries]
+    return [_to_event(entry, source, time) for entry, time in zip(parsed.entries, _times(parsed.entries), strict=True)]
+
+
+def _times(entries: list[Any]) -> Iterator[str | None]:
+    """Yield each item's time of publication, or else of its last update. Warn once for each cause of a missing one."""
+    causes = set()
+    for number, entry in enumerate(entries, 1):
+        time = None
+        for field in ("published", "updated"):
+            if time is None and (text := dict.get(entry, field)):  # entry.get would warn of a fallback
+                try:
+                    moment = parse_feed_date(text, dict.get(entry, f"{field}_parsed"))
+                    time = f"{moment.replace(tzinfo=None).isoformat(timespec='seconds')}Z"
+                except ValueError as error:
+                    if str(error) not in causes:
+                        print_warning(f"item {number}: the date {text!r:.60} and others like it are ignored: {error}")
+                    causes.add(str(error))
+        yield time
 
 
 def _locate(document: bytes, skipped_lines: int) -> str | None:
@@ -65,10 +85,9 @@ def _locate(document: bytes, skipped_lines: int) -> str | None:
     return None
 
 
-def _to_event(entry: Any, source: str) -> dict[str, Any]:
+def _to_event(entry: Any, source: str, time: str | None) -> dict[str, Any]:
     title = _to_text(entry.get("title_detail"))
     bodies = map(_to_text, [entry.get("summary_detail"), *entry.get("content", ())])
-    time = entry.get("published_parsed") or dict.get(entry, "updated_parsed")  # entry.get would warn of a fallback
     link = entry.get("link", "")
     if entry.get("guidislink") and "://" not in link:  # feedparser substitutes the id for a missing link
         link = ""
@@ -80,7 +99,7 @@ def _to_event(entry: Any, source: str) -> dict[str, Any]:
         "text": "\n".join(dict.fromkeys(part for part in (title, *bodies) if part)),
         "author": entry.get("author"),
         "categories": [tag["term"] for tag in entry.get("tags", ()) if tag.get("term")],
-        "published": time and "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z".format(*time[:6]),
+        "published": time,
     }
     return {name: value for name, value in event.items() if value}
 

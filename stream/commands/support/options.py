@@ -59,6 +59,10 @@ ModeOption = Annotated[
 ThresholdOption = Annotated[
     float | None, typer.Option(help="In mode threshold, the share of the total weight needed: above 0, at most 1.")
 ]
+RecordsOption = Annotated[
+    str | None,
+    typer.Option(metavar="NAME", help="In a JSON file, the events are the items of this array; may be dotted."),
+]
 JsonOption = Annotated[bool, typer.Option("--json", help="Print JSON.")]
 JsonLinesOption = Annotated[
     bool, typer.Option("--json", help="Print JSON lines. This is the default outside a terminal.")
@@ -102,6 +106,11 @@ def print_message(sentence: str) -> None:
         print(sentence, file=sys.stderr, flush=True)
     except OSError:  # a broken stderr must not stop the command
         discard_output(sys.stderr)
+
+
+def print_warning(message: str) -> None:
+    """Print a warning about input that is valid, but may not be read as its author meant."""
+    print_message(f"tocsin: warning: {printable(message)}")
 
 
 def write_line(line: bytes) -> None:

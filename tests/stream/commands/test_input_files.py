@@ -22,7 +22,7 @@ from tests.support.stream.console import in_process
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.limits import Limits
-from tocsin.stream.commands.support.inputs import reader, source
+from tocsin.stream.commands.support.inputs import parquet_records, reader, source
 from tocsin.stream.commands.support.inputs.reader import BadRecord, RecordReader, decode_record
 from tocsin.stream.common import text_files
 
@@ -359,3 +359,18 @@ def test_publish_sends_whole_events_and_fails_without_a_valid_one(fresh):
     (message,) = fresh.messages(fresh.events)
     assert json.loads(message.value()) == json.loads(ORDER)
     assert b"\n" not in message.value()
+
+
+def test_parquet_batches_are_large_unless_a_long_value_could_repeat(monkeypatch):
+    sizes = []
+    monkeypatch.setattr(parquet_records, "arrow_rows", lambda batch: sizes.append((len(batch), batch.nbytes)) or [])
+    notes = [f"note {n:040}" for n in range(5000)]
+    read(parquet(pa.table({"note": notes, "rare": [None] * 4999 + ["x"], "tags": [[note] for note in notes]})))
+    assert sizes[0][0] == parquet_records.BATCH_ROWS
+    monkeypatch.setattr(parquet_records, "BATCH_BYTES", 2**20)
+    repeated = pa.array(["short"] * 100 + ["x" * 100_000] * 200)
+    for column in (repeated, pa.ListArray.from_arrays(range(301), repeated)):
+        sizes.clear()
+        read(parquet(pa.table({"n": range(300), "a": column})))
+        assert sum(rows for rows, _ in sizes) == 300
+        assert max(size for _, size in sizes) <= 2**20

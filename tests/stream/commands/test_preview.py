@@ -17,7 +17,9 @@ EVENTS = '{"origin": "JFK", "delay": 75}\n{"delay": 5, "origin": "JFK"}\n{"origi
 
 def test_the_report_shows_the_rate_the_predicates_and_the_matches():
     result = in_process("preview", "delay > 60 and (origin = 'JFK' or orign = 'EWR')", "-", stdin=EVENTS)
-    assert (result.exit_code, result.stderr) == (0, "skipped 1 record that the job would reject\n")
+    reason, summary = result.stderr.splitlines()
+    assert (result.exit_code, summary) == (0, "skipped 1 record that the job would reject")
+    assert reason.startswith("line 4 skipped: the event is an array")
     assert result.stdout.splitlines() == [
         "1 of 3 events matched (33.3%)",
         "most are rejected by: delay > 60",

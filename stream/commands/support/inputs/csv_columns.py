@@ -5,8 +5,10 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Collection
+from decimal import Decimal
 from typing import Final, Literal
 
+from tocsin.schemas.codecs.scalars import exact_integer
 from tocsin.schemas.values import Value
 
 DecimalSign = Literal[".", ","]
@@ -27,13 +29,25 @@ _CODE = re.compile(r"0[0-9]+|\+[0-9]{7,}|[0-9]{20,}")
 """Digits that a number would not preserve: leading zeros, telephone numbers and long identifiers."""
 
 _BOOLEANS: Final = {"true": True, "false": False}
-_MISSING: Final = frozenset(("-", "na", "n/a", "#n/a", "nan", "null", "none", "\\n"))
+_DATABASE_NULL: Final = r"\N"
+"""The null of MySQL, PostgreSQL and Hive. Unlike the other markers, it is never a word or a code."""
+
+_MARKERS: Final = frozenset(
+    ("-", "NA", "N/A", "n/a", "#N/A", "<NA>", "NaN", "nan", "NaT", "NULL", "null", "(null)", "<null>", "None")
+)
+_MISSING: Final = frozenset(map(str.lower, (*_MARKERS, _DATABASE_NULL, "0000-00-00", "0000-00-00 00:00:00")))
 _ISO_DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _LOCAL_DATE = re.compile(
     r"(?:[0-9]{1,2}([-./ ])(?:[0-9]{1,2}|[^\W\d]{3,9})\1[0-9]{4}"
     r"|[0-9]{4}/[0-9]{1,2}/[0-9]{1,2}|(?:[0-9]{1,2}/){2}[0-9]{2})\b"
 )
-_QUANTITY = re.compile(r"-?[$€£¥]\s?-?[0-9][0-9.,]*|-?[0-9][0-9.,]*(?:\s?[$€£¥%]|\s[^\s0-9]{1,4})")
+_DIGITS = rf"[0-9][0-9.,{_GROUPING}]*"
+_CURRENCY = r"(?:[A-Z]{0,2}[$¢-¥\u20a0-\u20c0]|(?:USD|EUR|GBP|CHF|JPY|CAD|AUD) )"
+_QUANTITY = re.compile(
+    rf"[-+\u2212(]?(?:{_CURRENCY}\s*[-\u2212(]?{_DIGITS}|{_DIGITS}\)?(?:\s?(?:{_CURRENCY}|%)|\s[^\s0-9]{{1,4}}))[-)]?"
+    rf"|\({_DIGITS}\)|{_DIGITS}-"
+)
+"""A number with a currency or a unit, or with an accountant's sign: parentheses or a trailing minus."""
 
 
 class AmbiguousCell(Exception):
@@ -42,8 +56,12 @@ class AmbiguousCell(Exception):
 
 def is_name(cell: str) -> bool:
     """Return whether a cell could be a column name, because it is not a number, a date or a similar value."""
-    is_date = _ISO_DATE.match(cell) or _LOCAL_DATE.match(cell)
-    return not (is_date or _is_number(cell) or cell.lower() in (*_BOOLEANS, "n/a", "#n/a", "nan"))
+    return not (_is_date(cell) or _is_number(cell) or cell.lower() in (*_BOOLEANS, "n/a", "#n/a", "nan"))
+
+
+def is_null_marker(cell: str) -> bool:
+    """Return whether a cell stands for a missing value in a column of numbers, booleans or dates."""
+    return cell.lower() in _MISSING
 
 
 def decimal_sign(cells: Collection[str], separator: str) -> DecimalSign | None:
@@ -58,7 +76,7 @@ def decimal_sign(cells: Collection[str], separator: str) -> DecimalSign | None:
 
 
 class Column:
-    """A column of numbers, of booleans or of text.
+    """A column of numbers, of booleans, of dates or of text. Dates stay text.
 
     Parameters
     ----------
@@ -69,7 +87,7 @@ class Column:
     decimal
         The decimal sign, if it is known.
     warn
-        Receives at most one message, about the first cell that may not be read as its author meant.
+        Receives a message about the first cell, and the first null marker, that may not be read as their author meant.
     """
 
     def __init__(
@@ -78,30 +96,41 @@ class Column:
         self.name = name
         self._decimal = decimal
         self._warn: Callable[[str], None] | None = None if cells is None else warn
-        self._is_open = cells is not None and not cells
+        self._warn_of_marker = self._warn
+        self._is_verbatim = cells is None
+        self._is_open = cells is not None and all(cell == _DATABASE_NULL for cell in cells)
         self._infer(cells or ())
 
     def _infer(self, cells: Collection[str]) -> None:
         self.is_numeric = _is_numeric(cells)
         self._is_boolean = _mostly(cells, lambda cell: cell.lower() in _BOOLEANS)
+        self._is_typed = self.is_numeric or self._is_boolean or _mostly(cells, _is_date)
         if not self.is_numeric and not _mostly(cells, lambda c: bool(_LOCAL_DATE.match(c) or _QUANTITY.fullmatch(c))):
             self._warn = self._warn if self._is_boolean or self._is_open else None
 
     def convert(self, cell: str, line: int) -> Value | None:
         """Return the value of a non-empty cell, or None if it marks a missing value."""
+        if cell == _DATABASE_NULL and not self._is_verbatim:
+            return None
         if self._is_open:  # the sample had no value
             self._is_open = False
             self._infer([cell])
-        if (self.is_numeric or self._is_boolean) and cell.lower() in _MISSING:
+        if self._is_typed and is_null_marker(cell):
             return None
         if self._is_boolean and cell.lower() in _BOOLEANS:
             return _BOOLEANS[cell.lower()]
         if self.is_numeric and (number := self._number(cell)) is not None:
             return number
-        if self._warn is not None:
-            self._warn(f"line {line}: {cell!r:.40} in the column {self.name!r:.60} stays text; {self._advice(cell)}")
+        if cell in _MARKERS and self._warn_of_marker is not None:
+            self._warn_of_marker(self._stays_text(cell, line, "if it marks a missing value, leave the cell empty"))
+            self._warn_of_marker = None
+        elif cell not in _MARKERS and self._warn is not None:
+            self._warn(self._stays_text(cell, line, self._advice(cell)))
             self._warn = None
         return cell
+
+    def _stays_text(self, cell: str, line: int, advice: str) -> str:
+        return f"line {line}: {cell!r:.40} in the column {self.name!r:.60} stays text; {advice}"
 
     def _number(self, cell: str) -> int | float | None:
         sign = self._decimal or "."
@@ -115,7 +144,11 @@ class Column:
         plain = re.sub(rf"[^-+0-9eE{sign}]", "", cell.replace("\u2212", "-")).replace(",", ".")
         if not math.isfinite(number := float(plain)):
             return None
-        return int(plain) if plain.lstrip("+-").isdigit() and len(plain) <= 20 else number
+        if plain.lstrip("+-").isdigit() and len(plain) <= 20:
+            return int(plain)
+        if abs(number) >= 2**53 and "e" not in plain.lower():  # a database may write an id with a fraction of zeros
+            return whole if isinstance(whole := exact_integer(Decimal(plain)), int) else number
+        return number
 
     def _advice(self, cell: str) -> str:
         if self._is_boolean:
@@ -123,6 +156,10 @@ class Column:
         if _LOCAL_DATE.match(cell):
             return "to compare dates, write them as in 2026-05-01"
         return "to compare numbers, write them as in -1234.5, without a unit"
+
+
+def _is_date(cell: str) -> bool:
+    return bool(_ISO_DATE.match(cell) or _LOCAL_DATE.match(cell))
 
 
 def _is_number(cell: str) -> bool:
@@ -135,5 +172,5 @@ def _is_numeric(cells: Collection[str]) -> bool:
 
 def _mostly(cells: Collection[str], test: Callable[[str], bool]) -> bool:
     """Return whether at least half of the cells pass the test, not counting those that mark a missing value."""
-    results = [test(cell) for cell in cells if cell.lower() not in _MISSING]
+    results = [test(cell) for cell in cells if not is_null_marker(cell)]
     return bool(results) and 2 * sum(results) >= len(results)

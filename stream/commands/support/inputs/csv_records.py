@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
@@ -11,10 +10,16 @@ from typing import Final
 import msgspec
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.commands.support.inputs.csv_columns import AmbiguousCell, Column, decimal_sign, is_name
+from tocsin.stream.commands.support.inputs.csv_columns import (
+    AmbiguousCell,
+    Column,
+    decimal_sign,
+    is_name,
+    is_null_marker,
+)
 from tocsin.stream.commands.support.inputs.csv_layout import LAYOUT_ROWS, Header, Row, find_header, read_rows
 from tocsin.stream.commands.support.inputs.source import CHUNK_BYTES, Fragment, Line, Record, oversized
-from tocsin.stream.commands.support.options import print_message
+from tocsin.stream.commands.support.options import print_message, print_warning
 from tocsin.stream.common.wording import format_count
 
 SAMPLE_LINES: Final = 20_000
@@ -42,11 +47,10 @@ def csv_records(
     separator
         The character between cells.
     limit
-        The largest size of a record in bytes.
+        The largest size of a record in bytes. `csv.field_size_limit` must be at least as large.
     text_columns
         The columns that stay text, whatever they contain.
     """
-    csv.field_size_limit(max(limit, csv.field_size_limit()))
     rows = read_rows(decode_lines(_whole(chain(sample, rest or ()), limit)), separator, limit + CHUNK_BYTES)
     known: list[Row] = []
     for row in rows:
@@ -99,7 +103,7 @@ def _columns(header: Header, rows: Sequence[Row], separator: str, text_columns: 
     usual = set(signs) - {None}
     fallback = usual.pop() if len(usual) == 1 else None
     return [
-        Column(name, None if name in text_columns else cells, sign or fallback, _warn)
+        Column(name, None if name in text_columns else cells, sign or fallback, print_warning)
         for name, cells, sign in zip(header.names, samples, signs, strict=True)
     ]
 
@@ -116,14 +120,10 @@ def _record(row: Row, columns: Sequence[Column]) -> Record:
     if _UNDECODED.search("".join(row.cells)):
         return Record(place, b"", f"the row {_NOT_UTF8}")
     filled = [(column, cell) for column, cell in zip(columns, row.cells, strict=False) if cell]
-    if all(column.is_numeric and is_name(cell) for column, cell in filled):
+    if all(column.is_numeric and is_name(cell) and not is_null_marker(cell) for column, cell in filled):
         return Record(place, b"", "the row has only text in columns of numbers, such as units; remove it")
     try:
         values = [(column.name, column.convert(cell, row.line)) for column, cell in filled]
     except AmbiguousCell as error:
         return Record(place, b"", str(error))
     return Record(place, msgspec.json.encode({name: value for name, value in values if value is not None}))
-
-
-def _warn(message: str) -> None:
-    print_message(f"tocsin: warning: {message}")

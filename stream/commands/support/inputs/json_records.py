@@ -8,15 +8,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import chain
+from itertools import chain, count
 
 import msgspec
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.commands.support.inputs.json_arrays import TOKEN, ArrayScanner, follow_token
 from tocsin.stream.commands.support.inputs.source import Fragment, Line, Record, oversized
 
-_TOKEN = re.compile(rb'"(?:[^"\\]++|\\.)*+(")?|[][{},]')
-_OPENERS = {b"}": b"{", b"]": b"["}
 _ARRAY_OF_RECORDS = re.compile(rb"\s*\[\s*(?:[]{]|\Z)")
 _MEMBER = re.compile(rb'\s*(?:"[^"]*"\s*:|\{\s*\Z)')
 _REMARK = re.compile(rb"```|//|/\*|#")
@@ -29,14 +28,19 @@ def starts_array(line: bytes) -> bool:
 
 
 class JsonRecords:
-    """The records of JSON input, as an iterable. ``limit`` is the largest size of a record in bytes."""
+    """The records of JSON input, as an iterable.
 
-    def __init__(self, lines: Iterator[Line], limit: int) -> None:
+    ``limit`` is the largest size of a record in bytes. With a ``path``, the records are the items of the array that has
+    this dotted name in each value.
+    """
+
+    def __init__(self, lines: Iterator[Line], limit: int, path: str = "") -> None:
         self._lines = (line for line in lines if line.text)
         self._unread: list[Line] = []
         self._limit = limit
         self._is_json_lines = False  # whether the records so far suggest one per line
-        self._items = 0
+        self._path = path
+        self._item_numbers = count(1)
         self._rejected_line = 0
 
     def __iter__(self) -> Iterator[Record]:
@@ -48,8 +52,11 @@ class JsonRecords:
                 yield Record(f"line {line.number}", text, "JSON has no comments or code fences; remove the line")
                 continue
             has_arrays = starts_array(text) if has_arrays is None else has_arrays
-            if has_arrays and starts_array(text):
-                yield from self._elements(line)
+            if text.startswith((b"{", b"[")) if self._path else has_arrays and starts_array(text):
+                yield from self._items(line)
+            elif self._path:
+                self._rejected_line = line.number
+                yield self._lacks_array(line)
             elif isinstance(line, Fragment):
                 self._rejected_line = line.number
                 yield Record(f"line {line.number}", b"", oversized("the line", self._limit))
@@ -105,44 +112,18 @@ class JsonRecords:
         value.nests_at_margin = True
         return False
 
-    def _elements(self, first: Line) -> Iterator[Record]:
-        """Yield the elements of the array that opens in this line, each as soon as it is complete."""
-        stack: list[bytes] = []
-        pieces: list[bytes] = []
-        size, begins, is_rejected = 0, first.number, False
-        open_string = b""  # restores the state of a string that the end of a fragment has cut
-        for line in chain([first], self._lines):
-            number, text, is_cut = line.number, open_string + line.text, isinstance(line, Fragment)
-            start, open_string = len(open_string), b""
-            begins = begins if size else number
-            for token in _TOKEN.finditer(text):
-                if not _follow(stack, token):
-                    if is_cut and token[0].startswith(b'"'):
-                        open_string = b'"' + text[token.end() :]  # which can only be half of an escape
-                        break
-                    raise _broken_array(f"line {number} has an unclosed string or an unmatched bracket")
-                if token[0] == b"[" and len(stack) == 1:
-                    start = token.end()
-                elif not stack or (token[0] == b"," and len(stack) == 1):
-                    if size <= self._limit and (value := b"".join([*pieces, text[start : token.start()]]).strip()):
-                        yield self._item(begins, value)
-                    pieces, size, begins, start, is_rejected = [], 0, number, token.end(), False
-                if not stack:
-                    if text[start:].strip():
-                        self._unread.append(type(line)(number, text[start:]))
-                    return
-            if size <= self._limit and (size or text[start:].strip()):
-                pieces.append(text[start:])
-                size += len(pieces[-1])
-                if is_rejected := size > self._limit and is_cut:  # the rest of the item is scanned, but not kept
-                    yield self._item(begins, b"", oversized("the item", self._limit))
-            if (size > self._limit and not is_rejected) or len(stack) > self._limit:
-                raise _broken_array(f"the item at line {begins} does not end within limits.record_bytes")
-        raise _broken_array(f"the array at line {first.number} is not closed")
+    def _items(self, first: Line) -> Iterator[Record]:
+        """Yield the items of the array that opens in this line, or of the arrays at the path in its value."""
+        scanner = ArrayScanner(self._limit, self._path, self._item_numbers)
+        yield from scanner.scan(chain([first], self._lines))
+        if scanner.rest is not None and scanner.rest.text.strip():
+            self._unread.append(scanner.rest)
+        if not scanner.has_array:
+            yield self._lacks_array(first)
 
-    def _item(self, line: int, value: bytes, problem: str = "") -> Record:
-        self._items += 1
-        return Record(f"item {self._items} (line {line})", value, problem)
+    def _lacks_array(self, line: Line) -> Record:
+        problem = f"it has no array {self._path!r:.60}; pass the full name of the array of events to --records"
+        return Record(f"line {line.number}", b"", problem)
 
 
 class _OpenValue:
@@ -194,25 +175,13 @@ class _OpenValue:
         self.is_indented |= self.count == 2 and _indent(line) > self.margin
         self.has_members |= _MEMBER.match(line) is not None
         self.last = line.rstrip()[-1:]
-        for token in _TOKEN.finditer(line):
-            if not _follow(self._stack, token):
+        for token in TOKEN.finditer(line):
+            if not follow_token(self._stack, token):
                 self.is_broken = True
                 self.last = b'"' if token[0].startswith(b'"') else self.last
         if not self._stack and not self.is_broken:  # a stray bracket can close a value early
             is_clean_end = line.strip() == b"}" and _indent(line) <= self.margin and self.is_pretty
             self.is_broken = not (is_clean_end or _is_json(b"".join(self.lines)))
-
-
-def _follow(stack: list[bytes], token: re.Match[bytes]) -> bool:
-    """Update the open brackets. Return False for an unclosed string or an unmatched bracket."""
-    text = token[0]
-    if text in (b"{", b"["):
-        stack.append(text)
-    elif text in _OPENERS:
-        if stack[-1:] != [_OPENERS[text]]:
-            return False
-        stack.pop()
-    return not text.startswith(b'"') or token[1] is not None
 
 
 def _is_json(text: bytes) -> bool:
@@ -225,7 +194,3 @@ def _is_json(text: bytes) -> bool:
 
 def _indent(line: bytes) -> int:
     return len(line) - len(line.lstrip())
-
-
-def _broken_array(cause: str) -> TocsinError:
-    return TocsinError(f"{cause}, so the rest of the JSON array cannot be read; correct it")

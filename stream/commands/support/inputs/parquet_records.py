@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-import base64
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import msgspec
-import numpy as np
 import pyarrow as pa
+import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
+from tocsin.index.api.arrow_values import arrow_rows
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.inputs.source import Record, Source, oversized
 
-BATCH_ROWS = 32
-"""Few, because a small row group can repeat a huge value of its dictionary in every row."""
+BATCH_ROWS, BATCH_BYTES = 1024, 16 * 2**20
+"""The most rows that are decoded at a time, and their largest estimated size."""
+
+PROBE_ROWS = 32
+"""The rows that are decoded at a time while the size of their values is unknown."""
 
 GROUP_BYTES = 32 * 2**20
 """A row group may exceed the sum of its rows' limits by this much."""
@@ -27,6 +29,7 @@ GROUP_BYTES = 32 * 2**20
 EXPANSION = 16
 """A row takes at most this many times the size of its JSON in Parquet, where a digit can be a long number."""
 
+_REPEATING_ENCODINGS = frozenset({"PLAIN_DICTIONARY", "RLE_DICTIONARY", "DELTA_BYTE_ARRAY"})
 _encode = msgspec.json.Encoder(decimal_format="number", enc_hook=str).encode
 
 
@@ -40,68 +43,70 @@ def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record
         size, number = file.seek(0, 2), 0
         try:
             table = pq.ParquetFile(file, coerce_int96_timestamp_unit="us")
-            kind, total = pa.struct(table.schema_arrow), table.metadata.num_rows
-            for row in _rows(table, source.name, limit):
+            total = table.metadata.num_rows
+            for row in _rows(file, table, source.name, limit):
                 number += 1
                 source.position = size * number // total
-                yield Record(f"row {number}", _encode(_plain(row, kind)))
+                yield Record(f"row {number}", _encode(row))
         except (pa.ArrowException, OSError, OverflowError, ValueError) as error:
             raise TocsinError(f"cannot read {source.name} as Parquet: {error}; export the file again") from None
 
 
-def _rows(table: pq.ParquetFile, name: str, limit: int) -> Iterator[dict[str, Any]]:
+def _rows(file: Any, table: pq.ParquetFile, name: str, limit: int) -> Iterator[dict[str, Any]]:
     """Yield each row, and raise `TocsinError` before a row group that must have a row far above the limit."""
-    first, schema = 1, pa.schema(_convertible(pa.struct(table.schema_arrow)))
+    first = 1
     for number in range(table.num_row_groups):
         group = table.metadata.row_group(number)
         if group.total_byte_size > group.num_rows * EXPANSION * limit + GROUP_BYTES:
             problem = oversized(f"one of the rows {first} to {first + group.num_rows - 1} of {name}", limit)
             raise TocsinError(f"{problem}, so their row group and the rest were not read; remove that row")
-        for batch in table.iter_batches(BATCH_ROWS, [number], use_threads=False):
-            yield from (batch if batch.schema == schema else batch.cast(schema, safe=False)).to_pylist()
+        for batch in table.iter_batches(_batch_rows(file, table, number), [number], use_threads=False):
+            yield from arrow_rows(batch)
         first += group.num_rows
 
 
-def _convertible(kind: pa.DataType) -> pa.DataType:
-    """Return a type without nanoseconds, which Arrow converts to Python only with pandas."""
-    if pa.types.is_struct(kind):
-        return pa.struct([field.with_type(_convertible(field.type)) for field in kind])
-    if kind.num_fields and (inner := _convertible(kind.field(0).type)) != kind.field(0).type:
-        return pa.map_(inner[0].type, inner[1].type) if pa.types.is_map(kind) else pa.large_list(inner)
-    if getattr(kind, "unit", None) != "ns":
-        return kind
-    if pa.types.is_timestamp(kind):
-        return pa.int64()
-    return pa.duration("us") if pa.types.is_duration(kind) else pa.time64("us")
+def _batch_rows(file: Any, table: pq.ParquetFile, number: int) -> int:
+    """Return how many rows of a row group fit in `BATCH_BYTES`.
+
+    A small column can repeat a huge value in every row, from its dictionary or as a shared prefix. The size of the
+    column bounds that value. Only if this bound is too loose are the dictionaries read.
+    """
+    group = table.metadata.row_group(number)
+    chunks = [group.column(i) for i in range(group.num_columns)]
+    repeatable = {
+        i: chunk.total_uncompressed_size
+        for i, chunk in enumerate(chunks)
+        if chunk.physical_type == "BYTE_ARRAY" and not _REPEATING_ENCODINGS.isdisjoint(chunk.encodings)
+    }
+    fixed = group.total_byte_size + sum(
+        chunk.num_values * max(8, table.schema.column(i).length) for i, chunk in enumerate(chunks)
+    )
+
+    def fitting(longest: Mapping[int, int]) -> int:
+        size = fixed + sum(chunks[i].num_values * length for i, length in longest.items())
+        return max(1, min(BATCH_ROWS, BATCH_BYTES * group.num_rows // max(size, 1)))
+
+    if fitting(repeatable) >= min(BATCH_ROWS, group.num_rows):
+        return fitting(repeatable)
+    indexed = [i for i in repeatable if not any(name.startswith("DELTA") for name in chunks[i].encodings)]
+    known = _longest_entries(pq.ParquetFile(file, metadata=table.metadata, read_dictionary=indexed), number)
+    return min(fitting(known), max(PROBE_ROWS, fitting(repeatable | known)))
 
 
-def _plain(value: Any, kind: pa.DataType) -> Any:
-    """Convert a value of an Arrow type to one that has the same meaning in JSON."""
-    if isinstance(value, int) and isinstance(kind, pa.TimestampType):
-        unit: Any = "ns" if value % 1000 else "us" if value % 10**9 else "s"
-        return f"{np.datetime_as_string(np.datetime64(value, 'ns'), unit)}Z"
-    if value is None or isinstance(value, str | int):
-        return value
-    if pa.types.is_struct(kind):
-        return {field.name: _plain(value[field.name], field.type) for field in kind}
-    if pa.types.is_map(kind):
-        return {str(_plain(key, kind.key_type)): _plain(item, kind.item_type) for key, item in value}
-    if isinstance(value, list):
-        return [_plain(item, kind.value_type) for item in value]
-    return _scalar(value, kind)
+def _longest_entries(table: pq.ParquetFile, number: int) -> dict[int, int]:
+    """Return the length of the longest entry of each dictionary that the first rows of a row group use, by column."""
+    batch = next(table.iter_batches(PROBE_ROWS, [number], use_threads=False), None)
+    leaves = [leaf for column in (() if batch is None else batch.columns) for leaf in _leaves(column)]
+    return {
+        i: pc.max(pc.binary_length(leaf.dictionary)).as_py()
+        for i, leaf in enumerate(leaves)
+        if pa.types.is_dictionary(leaf.type) and len(leaf.dictionary)
+    }
 
 
-def _scalar(value: Any, kind: pa.DataType) -> Any:
-    if pa.types.is_float32(kind):
-        return float(str(np.float32(value)))  # 19.99, not 19.989999771118164
-    if isinstance(value, datetime):
-        aware = value if value.tzinfo else value.replace(tzinfo=UTC)
-        return aware.astimezone(UTC).isoformat().replace("+00:00", "Z")
-    if isinstance(value, timedelta):
-        return value.total_seconds()
-    if isinstance(value, bytes):
-        try:
-            return value.decode()
-        except UnicodeDecodeError:
-            return base64.b64encode(value).decode()
-    return value
+def _leaves(array: pa.Array) -> list[pa.Array]:
+    """Return the arrays that Parquet stores as columns, in its order."""
+    array = getattr(array, "storage", array)
+    if pa.types.is_struct(array.type):
+        return [leaf for i in range(array.type.num_fields) for leaf in _leaves(array.field(i))]
+    return _leaves(array.values) if array.type.num_fields else [array]

@@ -17,6 +17,7 @@ from tocsin.stream.commands.support.inputs.csv_layout import find_separator
 from tocsin.stream.commands.support.inputs.csv_records import SAMPLE_LINES, csv_records, decode_lines
 from tocsin.stream.commands.support.inputs.json_records import JsonRecords, starts_array
 from tocsin.stream.commands.support.inputs.source import Fragment, Line, Record, Source
+from tocsin.stream.commands.support.inputs.wrappers import warn_of_wrapper
 from tocsin.stream.commands.support.json_lines import open_lines
 from tocsin.stream.common.text_files import read_document
 
@@ -32,7 +33,9 @@ SAMPLE_BYTES: Final = 32 * 2**20
 
 _JSON_SUFFIXES: Final = (".json", ".jsonl", ".ndjson")
 _CSV_SUFFIXES: Final = (".csv", ".tsv")
+_FEED_SUFFIXES: Final = (".rss", ".atom", ".xml")
 _JSON_START = re.compile(rb'\s*(?:[{}]|"[^"]*"\s*:\s*[-"{[0-9tfn])')
+_MARKUP = re.compile(rb"<[?!/a-zA-Z]")
 _BYTE = re.compile(r"byte (\d+)")
 _NOT_FINITE = re.compile(rb"-?(NaN|Infinity)")
 
@@ -56,6 +59,10 @@ class RecordReader:
         Whether the records are events.
     text_columns
         The columns of a CSV file that stay text.
+    records
+        The dotted name of the array that holds the records in a JSON file, if they are wrapped in an object.
+    expects_many
+        Whether a file with a single event is a sign of such a wrapper.
 
     Attributes
     ----------
@@ -64,12 +71,20 @@ class RecordReader:
     """
 
     def __init__(
-        self, file: BinaryIO, limits: Limits, has_events: bool = True, text_columns: Collection[str] = ()
+        self,
+        file: BinaryIO,
+        limits: Limits,
+        has_events: bool = True,
+        text_columns: Collection[str] = (),
+        records: str | None = None,
+        expects_many: bool = True,
     ) -> None:
         self._source = Source(file)
         self._limit = limits.record_bytes
         self._has_events = has_events
         self._text_columns = text_columns
+        self._path = records
+        self._expects_many = expects_many
         self.name = self._source.name
         self.unit = "line"
 
@@ -85,7 +100,9 @@ class RecordReader:
 
             self._select("a Parquet file", "row")
             return parquet_records(source, self._limit)
-        if starts_feed(source.head.lstrip()):
+        if starts_feed(source.head.lstrip()) or (
+            source.suffix in _FEED_SUFFIXES and _MARKUP.search(source.head) and not _JSON_START.match(source.head)
+        ):
             self._select("XML", "item")
             events = enumerate(read_feed(read_document(source.chunks(), self.name)), 1)
             return (Record(f"item {n}", json.dumps(event, ensure_ascii=False).encode()) for n, event in events)
@@ -103,7 +120,7 @@ class RecordReader:
                 size += len(line.text)
             if not (is_csv and has_text) and (_JSON_START.match(line.text) or starts_array(line.text)):
                 self.unit = "item" if not has_text and starts_array(line.text) else "line"
-                return iter(JsonRecords(chain(sample, lines), self._limit))
+                return self._read_json(chain(sample, lines))
             has_text = has_text or bool(line.text.strip())
             if len(sample) < 2:
                 deadline = monotonic() + SAMPLE_SECONDS
@@ -116,14 +133,24 @@ class RecordReader:
         texts = list(decode_lines(line for line in sample if len(line.text) <= self._limit))
         separator = None if self._source.suffix in _JSON_SUFFIXES else find_separator(texts)
         if not is_csv and (separator is None or sum(bool(line.text.strip()) for line in sample) < 2):
-            return iter(JsonRecords(chain(sample, lines), self._limit))
+            return self._read_json(chain(sample, lines))
         self._select("a CSV file", "row")
         return csv_records(sample, None if has_ended else lines, separator or ",", self._limit, self._text_columns)
+
+    def _read_json(self, lines: Iterator[Line]) -> Iterator[Record]:
+        records = JsonRecords(lines, self._limit, self._path or "")
+        if self._path:
+            self.unit = "item"
+        if self._has_events and self.unit == "line":
+            return warn_of_wrapper(records, self._source.head, self._limit, self._expects_many)
+        return iter(records)
 
     def _select(self, description: str, unit: str) -> None:
         """Choose a format that only events can have."""
         if not self._has_events:
             raise TocsinError(f"{self.name} is {description}, but subscriptions must be JSON; write one per line")
+        if self._path:
+            raise TocsinError(f"{self.name} is {description}, but --records names an array in JSON; omit the option")
         self.unit = unit
 
 
@@ -148,18 +175,18 @@ def single_line(value: bytes) -> bytes:
     return b"".join(line.strip() for line in value.splitlines())
 
 
-def read_event(name: str, limits: Limits, time: int | None = None) -> Event:
+def read_event(name: str, limits: Limits, time: int | None = None, records: str | None = None) -> Event:
     """Return the only event of a file, or of stdin for ``-``. ``time`` becomes its time, in microseconds."""
     with open_lines(name) as file:
-        reader = RecordReader(file, limits)
-        records = iter(reader)
-        first = next(records, None)
+        reader = RecordReader(file, limits, records=records, expects_many=False)
+        found = iter(reader)
+        first = next(found, None)
         if first is None:
             raise TocsinError(f"{reader.name} is empty or has no event; expected a JSON object")
         if first.problem:
             raise TocsinError(f"{first.place} of {reader.name} is not a valid event: {first.problem}")
         event = decode_record(first, lambda value: decode_event(value, time, limits))
-        if (second := next(records, None)) is not None:
+        if (second := next(found, None)) is not None:
             raise TocsinError(f"{reader.name} has a second record at {second.place}; pass a file with one event")
     return event
 
