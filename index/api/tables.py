@@ -24,6 +24,8 @@ class Table(Protocol):
 def is_table(value: object) -> bool:
     """Return whether a value is a table. Single columns have Arrow's interface too, but no column names."""
     kind = type(value)
+    if kind.__module__.startswith("pyspark."):  # its stream would collect a cluster's data, and fails for timestamps
+        return False
     return hasattr(kind, "__arrow_c_stream__") and (hasattr(kind, "columns") or hasattr(kind, "schema"))
 
 
@@ -75,15 +77,15 @@ def _pandas_rows(frame: Any) -> Iterator[dict[str, Any]]:
     return (dict(zip(names, cells, strict=False)) for *cells, _ in zip(*columns, range(len(frame)), strict=True))
 
 
-def _pandas_values(column: Any) -> Iterable[Any]:
+def _pandas_values(column: Any) -> list[Any]:
     kind = getattr(column.dtype, "numpy_dtype", column.dtype)
     if kind.kind == "f" and kind.itemsize < 8:  # as Python floats, they would gain digits
-        return iter(column.to_numpy(kind, na_value=np.nan))
+        return list(column.to_numpy(kind, na_value=np.nan))
     if str(getattr(column.dtype, "pyarrow_dtype", "")).startswith(("struct", "map", "list", "large_list")):
         from tocsin.index.api.arrow_values import arrow_values
 
         return arrow_values(column.array.__arrow_array__().combine_chunks())
-    return iter(column.tolist())
+    return list(column.tolist())
 
 
 def _arrow_rows(table: Table) -> Iterator[dict[str, Any]]:

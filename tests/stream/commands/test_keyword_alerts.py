@@ -186,6 +186,7 @@ def test_learning_reports_skipped_records_and_names_the_attributes_with_text():
     assert (result.exit_code, result.stdout) == (1, "")
     assert "words in 'text', but found 0; name the text with --attribute, such as 'body'" in result.stderr
     assert in_process("terms", "learn", "-", "--attribute", "body", stdin=lines).stderr.splitlines() == [
+        "line 2 skipped: the event is not valid JSON: invalid character (at byte 4)",
         "skipped 1 record that could not be read as an event",
         "learned the weights of 3 words from 2 events; 1 had no words in 'body'",
     ]

@@ -37,7 +37,7 @@ def test_verify_skips_and_counts_invalid_events(index: Path) -> None:
     result = tocsin(index, "verify", "-", stdin='{"a": 1}\n\n[1]\nnonsense\n')
     assert result.returncode == 0
     assert "1 event ×" in result.stdout
-    assert result.stderr == "skipped 2 records that the job would reject\n"
+    assert result.stderr.splitlines()[2:] == ["skipped 2 records that the job would reject"]
     nothing = tocsin(index, "verify", "-", stdin="")
     assert (nothing.returncode, nothing.stderr.startswith("tocsin: there are no events")) == (1, True)
 

@@ -49,7 +49,8 @@ class ArrayScanner:
         self._name = b'""'  # the latest string outside the array, which is the name of a bracket that follows it
         self._depth = 0  # the number of open brackets between two items, or 0 outside the array
         self._open_string = b""  # restores the state of a string that the end of a fragment has cut
-        self._start_item(0)
+        self._pieces: list[bytes] = []  # the current item, with its size and first line
+        self._size, self._line, self._is_rejected = 0, 0, False
         self.rest: Line | None = None
         self.has_array = False
 
@@ -113,14 +114,10 @@ class ArrayScanner:
             else:
                 self._paths.append(path or None)
 
-    def _start_item(self, line: int) -> None:
-        self._pieces: list[bytes] = []
-        self._size, self._line, self._is_rejected = 0, line, False
-
     def _end_item(self, last: bytes, line: int) -> Iterator[Record]:
         if self._size <= self._limit and (value := b"".join([*self._pieces, last]).strip()):
             yield self._record(value)
-        self._start_item(line)
+        self._pieces, self._size, self._line, self._is_rejected = [], 0, line, False
 
     def _record(self, value: bytes, problem: str = "") -> Record:
         return Record(f"item {next(self._numbers)} (line {self._line})", value, problem)

@@ -84,7 +84,7 @@ def _batch_rows(file: Any, table: pq.ParquetFile, number: int) -> int:
 
     def fitting(longest: Mapping[int, int]) -> int:
         size = fixed + sum(chunks[i].num_values * length for i, length in longest.items())
-        return max(1, min(BATCH_ROWS, BATCH_BYTES * group.num_rows // max(size, 1)))
+        return max(1, min(BATCH_ROWS, int(BATCH_BYTES * group.num_rows / max(size, 1))))
 
     if fitting(repeatable) >= min(BATCH_ROWS, group.num_rows):
         return fitting(repeatable)
