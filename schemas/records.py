@@ -7,10 +7,13 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
+from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.values import Value
 
 Mode = Literal["all", "relaxed", "threshold"]
+
+AlertStatus = Literal["firing", "silent", "resolved"]
 
 Document: TypeAlias = Mapping[str, Any]
 """A record before flattening: values and None in nested dicts and lists."""
@@ -80,6 +83,8 @@ class Subscription(msgspec.Struct, frozen=True):
         Returned in notifications, never matched.
     topic
         The topic for this subscription's notifications; None for the job's notifications topic.
+    alert
+        The policy that decides which matches notify; None if all do.
     """
 
     id: str
@@ -91,6 +96,7 @@ class Subscription(msgspec.Struct, frozen=True):
     not_after: int | None = None
     labels: dict[str, str] = {}
     topic: str | None = None
+    alert: AlertPolicy | None = None
 
 
 class EventRef(msgspec.Struct, frozen=True):
@@ -108,8 +114,18 @@ class EventRef(msgspec.Struct, frozen=True):
     key_base64: str | msgspec.UnsetType = msgspec.UNSET
 
 
+class AlertDetails(msgspec.Struct, frozen=True):
+    """The values of each attribute in a policy's ``per``, and the kind of alert. NaN and infinities are None."""
+
+    key: dict[str, list[Value | None]]
+    status: AlertStatus
+
+
 class Notification(msgspec.Struct, frozen=True):
-    """One match of one event (``emit = "match"``); ``event_body`` only with ``include_event``."""
+    """One match of one event (``emit = "match"``).
+
+    ``event_body`` is set only with ``include_event``, and ``alert`` only for a subscription with a policy.
+    """
 
     subscription: str
     score: float
@@ -117,6 +133,7 @@ class Notification(msgspec.Struct, frozen=True):
     event: EventRef
     labels: dict[str, str]
     event_body: msgspec.Raw | msgspec.UnsetType = msgspec.UNSET
+    alert: AlertDetails | msgspec.UnsetType = msgspec.UNSET
 
 
 class EventMatch(msgspec.Struct, frozen=True):
@@ -133,6 +150,7 @@ class EventNotification(msgspec.Struct, frozen=True):
     event: EventRef
     matches: list[EventMatch]
     event_body: msgspec.Raw | msgspec.UnsetType = msgspec.UNSET
+    alert: AlertDetails | msgspec.UnsetType = msgspec.UNSET
 
 
 class DeadLetter(msgspec.Struct, frozen=True):

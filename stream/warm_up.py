@@ -17,6 +17,8 @@ from typing import Literal
 import msgspec
 import pyarrow as pa
 
+from tocsin.index.alerts.messages import AlertEvent, Definition, MatchGroup
+from tocsin.index.alerts.state import AlertState
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.block.chunks.spans import DEFAULT_WIDTHS
 from tocsin.index.block.collect import few
@@ -107,10 +109,10 @@ def steps(engine: str) -> list[Callable[[], None]]:
     as_workers = partial(_with_index, _match_as_workers, engine)
     scans = [partial(_with_index, _scan, engine, format_) for format_ in ("json", "avro")]
     if engine != "block":
-        return [as_workers, _decode_one, *scans]
+        return [as_workers, _decode_one, _apply_policies, *scans]
     top_k = [partial(_match_top_k, words) for words in DEFAULT_WIDTHS]
     unshared = [partial(_match_unshared, words) for words in DEFAULT_WIDTHS]
-    return [*top_k, as_workers, partial(_with_index, _match_sorted), _decode_one, *unshared, *scans]
+    return [*top_k, as_workers, partial(_with_index, _match_sorted), _decode_one, _apply_policies, *unshared, *scans]
 
 
 def code_bytes(engine: str) -> int:
@@ -134,6 +136,13 @@ def _scan(index: str, engine: str, format_: Literal["json", "avro"]) -> None:
 
 def _decode_one() -> None:
     EventDecoder(Projection(frozenset("a")), DEFAULT_LIMITS).decode_one(PLAIN, 0, 0)  # for `tocsin.Matcher`
+
+
+def _apply_policies() -> None:
+    state = AlertState()
+    state.update([Definition(b"a", b'{"silence":"1s"}')])
+    state.process([AlertEvent(0, 0, [MatchGroup(b"{}", [b"a"], [0])], [])])
+    list(state.advance(0))
 
 
 def _match_as_workers(index: str, engine: str) -> None:

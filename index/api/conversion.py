@@ -17,6 +17,7 @@ from tocsin.index.api.results import Explanation, PredicateResult, Subscription
 from tocsin.index.explain import explanation
 from tocsin.index.reference.oracle import as_score
 from tocsin.schemas import records
+from tocsin.schemas.alerts import format_policy
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT
 from tocsin.schemas.codecs.json_codec import decode_event, decode_id, decode_subscription
 from tocsin.schemas.codecs.wire_subscription import MICROSECOND, as_time
@@ -117,6 +118,7 @@ def from_subscription_record(record: records.Subscription) -> Subscription:
         as_time(record.not_after),
         dict(record.labels),
         record.topic,
+        None if record.alert is None else format_policy(record.alert),
     )
 
 

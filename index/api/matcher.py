@@ -10,7 +10,10 @@ from typing import Any, Self
 
 import numpy as np
 
+from tocsin.index.alerts.messages import AlertEvent
+from tocsin.index.alerts.state import DEFAULT_MEMORY_BYTES, AlertState
 from tocsin.index.api import conversion
+from tocsin.index.api.alerting import MatcherAlerts, alert_events
 from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput, JsonText, SubscriptionInput
 from tocsin.index.api.event_decoder import EventDecoder
@@ -18,7 +21,7 @@ from tocsin.index.api.memory_index import MemoryIndex
 from tocsin.index.api.oracle_search import Outcome, match_with_oracle
 from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader, save_index
-from tocsin.index.api.results import Explanation, Match, Subscription
+from tocsin.index.api.results import Alert, Explanation, Match, Subscription
 from tocsin.index.api.search import match_block, match_event
 from tocsin.index.api.tables import Table, iterate_rows, iterate_subscriptions
 from tocsin.index.contract.engine import SelectiveEngine
@@ -52,6 +55,8 @@ class Matcher:
         The name of the matching engine, as in the setting ``job.engine``.
     limits
         The size limits of subscriptions and events.
+    alert_memory_bytes
+        The limit on what alert policies remember, as in the setting ``job.alert_memory_bytes``.
 
     Examples
     --------
@@ -61,7 +66,9 @@ class Matcher:
     [Match(id='late', score=2.0, labels={})]
     """
 
-    def __init__(self, engine: str = "block", *, limits: Limits = DEFAULT_LIMITS) -> None:
+    def __init__(
+        self, engine: str = "block", *, limits: Limits = DEFAULT_LIMITS, alert_memory_bytes: int = DEFAULT_MEMORY_BYTES
+    ) -> None:
         report_first_compilation()
         self._index = MemoryIndex(engine_named(engine))
         self._limits = limits
@@ -69,6 +76,7 @@ class Matcher:
         self._loader: IndexLoader | None = None  # set for a read-only matcher
         self._decoder = EventDecoder(EVERYTHING, limits)
         self._lock = threading.Lock()
+        self._alerts = MatcherAlerts(AlertState(alert_memory_bytes))
 
     @classmethod
     def open(cls, directory: AnyPath, *, limits: Limits = DEFAULT_LIMITS) -> Self:
@@ -82,6 +90,8 @@ class Matcher:
         matcher = cls(limits=limits)
         matcher._loader = IndexLoader(directory)
         matcher.refresh()
+        if (saved := matcher._loader.alert_state) is not None:
+            matcher._alerts = MatcherAlerts(AlertState.from_arrays(saved.arrays))
         return matcher
 
     @classmethod
@@ -99,7 +109,7 @@ class Matcher:
                 self._index.poll_kernels()  # start compiling before the first event arrives
 
     def save(self, directory: AnyPath) -> None:
-        """Write the subscriptions to an index directory, atomically replacing an earlier save.
+        """Write the subscriptions and the alert state to an index directory, atomically replacing an earlier save.
 
         Raises
         ------
@@ -108,7 +118,8 @@ class Matcher:
         """
         await_kernels(self._index.engine.name)
         with delay_fork(), self._lock:
-            save_index(self._snapshot(), self._index.engine, directory)
+            self._alerts.follow(snapshot := self._snapshot())
+            save_index(snapshot, self._index.engine, directory, self._alerts.state)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle and copy through `save` and `load`. A matcher from `open` still follows its directory."""
@@ -133,6 +144,7 @@ class Matcher:
         not_before: datetime | None = None,
         not_after: datetime | None = None,
         labels: Mapping[str, str] | None = None,
+        alert: Mapping[str, Any] | None = None,
     ) -> None:
         """Add a subscription, or replace the one with this id.
 
@@ -150,6 +162,8 @@ class Matcher:
             Inclusive bounds on the event time, with a time zone.
         labels
             Strings that are returned with every match.
+        alert
+            An alert policy, such as ``{"cooldown": "10m"}``, which `notify` applies.
 
         Raises
         ------
@@ -157,10 +171,11 @@ class Matcher:
             The subscription is invalid, or the engine cannot express it. The matcher is unchanged.
         """
         self._check_writable()
-        given = Subscription(id, filter, priority, mode, threshold, not_before, not_after, labels)  # type: ignore[arg-type]
+        given = Subscription(id, filter, priority, mode, threshold, not_before, not_after, labels, None, alert)  # type: ignore[arg-type]
         record = self._validate(given)
         with delay_fork(), self._lock:
             self._index.put([record])
+            self._alerts.reset_replaced([record])
 
     def add_many(
         self, subscriptions: Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]] | Table
@@ -188,12 +203,14 @@ class Matcher:
                 raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
         with delay_fork(), self._lock:
             self._index.put(valid)
+            self._alerts.reset_replaced(valid)
 
     def remove(self, id: str) -> bool:
         """Remove a subscription and return whether it existed."""
         self._check_writable()
         with delay_fork(), self._lock:
-            return self._index.remove(conversion.check_id_type(id))
+            self._alerts.state.update((), [conversion.to_utf8(conversion.check_id_type(id))])
+            return self._index.remove(id)
 
     def get(self, id: str) -> Subscription | None:
         """Return a subscription with its filter in canonical form, or None if there is none with this id."""
@@ -210,6 +227,8 @@ class Matcher:
 
     def match(self, event: EventInput, *, top: int | None = None, time: datetime | None = None) -> list[Match]:
         """Return the subscriptions that an event satisfies, by descending score and then ascending id.
+
+        This ignores alert policies and changes nothing; `notify` applies them.
 
         Parameters
         ----------
@@ -258,25 +277,72 @@ class Matcher:
         ValidationError
             An event is invalid and there is no ``on_error``; the message names its position.
         """
-        if isinstance(events, Mapping | JsonText):
-            raise TypeError("match_many takes an iterable of events; use match for a single event")
         microseconds, limit = conversion.to_microseconds(time), conversion.to_top(top)
-        texts: list[bytes] = []
-        errors: dict[int, ValidationError] = {}
-        for position, event in enumerate(iterate_rows(events)):
-            try:
-                texts.append(conversion.to_event_text(event))
-            except ValidationError as error:
-                errors[position] = error
-                texts.append(b"")  # invalid too, so it gets no matches
+        texts, errors = _to_texts(events)
         outcome = self._match_while_compiling(texts, microseconds, limit)
         matches, rejected = outcome or self._match_blocks(texts, microseconds, limit, stops=on_error is None)
-        errors = rejected | errors
-        for position, problem in sorted(errors.items()):  # outside the lock, because on_error may use this matcher
-            if on_error is None:
-                raise ValidationError(problem.code, f"event {position}: {problem.message}", problem.path)
-            on_error(position, problem)
+        _report_errors(rejected | errors, on_error)
         return matches
+
+    def notify(
+        self,
+        events: Iterable[EventInput] | Table,
+        times: Iterable[datetime] | None = None,
+        *,
+        top: int | None = None,
+        on_error: Callable[[int, ValidationError], object] | None = None,
+    ) -> list[list[Match | Alert]]:
+        """Return the notifications that the job would send for each event, and remember the events for later ones.
+
+        An event has its top-k matches among the subscriptions without a policy, and then its alerts by id.
+
+        Parameters
+        ----------
+        events, top, on_error
+            As in `match_many`.
+        times
+            The time of each event; by default now.
+
+        Raises
+        ------
+        ValidationError
+            An event is invalid and there is no ``on_error``. None of the events is remembered.
+        """
+        texts, errors = _to_texts(events)
+        now, limit = conversion.to_microseconds(None), conversion.to_top(top)
+        micros = np.array([now] * len(texts) if times is None else [*map(conversion.to_microseconds, times)], np.int64)
+        if len(micros) != len(texts):
+            raise TocsinError(f"there are {len(texts):,} events and {len(micros):,} times; give one time per event")
+        results: list[list[Match | Alert]] = [[] for _ in texts]
+        pending: dict[int, AlertEvent] = {}
+        await_kernels(self._index.engine.name)
+        with delay_fork(), self._lock:
+            snapshot = self._snapshot()
+            for start in range(0, len(texts), _EVENTS_PER_BLOCK):
+                part = slice(start, start + _EVENTS_PER_BLOCK)
+                rows, block, rejected = self._decoder_for(snapshot).decode_many(texts[part], micros[part], limit)
+                errors = {start + row: problem for row, problem in rejected.items()} | errors
+                positions = (start + rows).tolist()
+                for position, found in zip(positions, match_block(snapshot.without_policies, block), strict=True):
+                    results[position] += found
+                pending |= {positions[row]: event for row, event in alert_events(snapshot, block).items()}
+            if on_error is not None or not errors:
+                self._alerts.follow(snapshot)
+                for position, alert in self._alerts.process(pending):
+                    results[position].append(alert)
+        _report_errors(errors, on_error)
+        return results
+
+    def advance(self, time: datetime | None = None) -> list[Alert]:
+        """Move the alert clock forward to ``time``, by default now, and return the silences that are due by then.
+
+        The caller vouches that `notify` has seen all earlier events. The clock also lets unneeded state expire.
+        """
+        clock = conversion.to_microseconds(time)
+        await_kernels(self._index.engine.name)
+        with delay_fork(), self._lock:
+            self._alerts.follow(self._snapshot())
+            return self._alerts.advance(clock)
 
     def explain(self, id: str, event: EventInput, *, time: datetime | None = None) -> Explanation:
         """Return why a subscription does or does not match an event.
@@ -358,3 +424,28 @@ class Matcher:
         self._check_analyser()
         if self._loader is not None:
             raise TocsinError("a matcher from Matcher.open is read-only; use Matcher.load for a writable copy")
+
+
+def _to_texts(events: Iterable[EventInput] | Table) -> tuple[list[bytes], dict[int, ValidationError]]:
+    """Return the JSON of each event, and the errors of those that have none by position."""
+    if isinstance(events, Mapping | JsonText):
+        raise TypeError("expected an iterable of events; use match for a single event, or put it in a list")
+    texts: list[bytes] = []
+    errors: dict[int, ValidationError] = {}
+    for position, event in enumerate(iterate_rows(events)):
+        try:
+            texts.append(conversion.to_event_text(event))
+        except ValidationError as error:
+            errors[position] = error
+            texts.append(b"")  # invalid too, so it gets no matches
+    return texts, errors
+
+
+def _report_errors(
+    errors: dict[int, ValidationError], on_error: Callable[[int, ValidationError], object] | None
+) -> None:
+    """Raise the first error, or pass all to ``on_error``. That may use the matcher, so the caller holds no lock."""
+    for position, problem in sorted(errors.items()):
+        if on_error is None:
+            raise ValidationError(problem.code, f"event {position}: {problem.message}", problem.path)
+        on_error(position, problem)

@@ -10,13 +10,14 @@ import numpy as np
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine
 from tocsin.index.indexing import merge_policy
-from tocsin.index.indexing.merge_policy import MERGED_LIMIT, SegmentStat
+from tocsin.index.indexing.compaction import stats_of
+from tocsin.index.indexing.merge_policy import MERGED_LIMIT
 from tocsin.index.jit.compilation import await_kernels, poll_kernels
 from tocsin.index.search.deferred import DeferredMatcher
 from tocsin.index.search.reader import LiveSegment, Snapshot
 from tocsin.index.segments.deletions import NO_DELETIONS, union_ordinals
 from tocsin.index.segments.manifest import SegmentEntry
-from tocsin.index.segments.segment import Segment
+from tocsin.index.segments.segment import Segment, split_by_policy
 from tocsin.schemas.records import Subscription
 
 
@@ -90,19 +91,15 @@ class MemoryIndex:
         return self._snapshot
 
     def _build(self, subscriptions: list[Subscription]) -> Iterator[LiveSegment]:
-        for start in range(0, len(subscriptions), MERGED_LIMIT):
-            segment = Segment.build(self.engine, subscriptions[start : start + MERGED_LIMIT])
-            yield LiveSegment(SegmentEntry(segment.info), segment, self.engine.open(segment.parts), NO_DELETIONS)
+        for group in split_by_policy(subscriptions):
+            for start in range(0, len(group), MERGED_LIMIT):
+                segment = Segment.build(self.engine, group[start : start + MERGED_LIMIT])
+                yield LiveSegment(SegmentEntry(segment.info), segment, self.engine.open(segment.parts), NO_DELETIONS)
 
     def _merge(self, segments: list[LiveSegment]) -> list[LiveSegment]:
         """Run merges until the policy asks for no more."""
         by_name = {live.segment.info.name: live for live in segments}
-        while plans := merge_policy.plan(
-            [
-                SegmentStat(name, live.entry.segment.count, live.entry.dead_count, outdated=live.segment.info.outdated)
-                for name, live in by_name.items()
-            ]
-        ):
+        while plans := merge_policy.plan([replace(s, shard=0) for s in stats_of(s.entry for s in by_name.values())]):
             for plan in plans:
                 kept = [s for name in plan.inputs for s in live_subscriptions(by_name.pop(name))]
                 by_name |= {live.segment.info.name: live for live in self._build(kept)}

@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import msgspec
+
+from tocsin.index.alerts.state import DEFAULT_MEMORY_BYTES, AlertState
 from tocsin.index.api.memory_index import MemoryIndex, live_subscriptions
 from tocsin.index.contract.engine import Engine
 from tocsin.index.engines import ENGINES, engine_named
@@ -15,6 +18,7 @@ from tocsin.index.segments.deletions import write_deletions
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry, VersionTaken, latest, latest_version, publish
 from tocsin.index.segments.segment import write_segment
 from tocsin.index.storage import files
+from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, write_arrays
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
 from tocsin.index.storage.files import DamagedFile
 from tocsin.schemas.errors import TocsinError
@@ -24,13 +28,22 @@ SOURCE = "tocsin.Matcher.save, engine "
 """The start of a saved index's source, which the engine's name completes: an empty index has no segment to record it.
 A job rejects this source, because the subscriptions are not on its topic."""
 
+ALERT_STATE_KIND = "alert state"
+
 
 class IndexLoader:
-    """Loads the latest version of a directory, reusing the segments that it has memory-mapped before."""
+    """Loads the latest version of a directory, reusing the segments that it has memory-mapped before.
+
+    Attributes
+    ----------
+    alert_state
+        The file with the alert state of the loaded version, if it has one.
+    """
 
     def __init__(self, directory: AnyPath) -> None:
         self.directory = directory
         self._manifest = EMPTY
+        self.alert_state: ArrayFile | None = None
         self._reader = self._new_reader()
 
     def load(self) -> MemoryIndex:
@@ -55,6 +68,8 @@ class IndexLoader:
                 self._reader = self._new_reader()  # the index was rebuilt, so the reader's version numbers are stale
             self._manifest = manifest
             try:
+                path = IndexDirectory.of(self.directory).alert_state(manifest.alert_state)
+                self.alert_state = open_arrays(path, ALERT_STATE_KIND, VERIFY_ALL) if manifest.alert_state else None
                 return self._reader.at(manifest.version)
             except DamagedFile:
                 if latest_version(self.directory) == manifest.version:  # otherwise it was garbage-collected
@@ -64,14 +79,18 @@ class IndexLoader:
         return IndexReader(self.directory, [DeferringEngine(make()) for make in ENGINES.values()], whole=True)
 
 
-def save_index(snapshot: Snapshot, engine: Engine, directory: AnyPath) -> None:
+def save_index(snapshot: Snapshot, engine: Engine, directory: AnyPath, alerts: AlertState | None = None) -> None:
     """Publish a snapshot as the directory's next version, which atomically replaces an earlier save."""
     layout = IndexDirectory.of(directory)
     base = _replaceable_version(layout)
     layout.create()
     entries = [_write(layout, live, engine, base) for live in snapshot.segments]
+    manifest = base.successor(entries, source=SOURCE + engine.name)
+    if alerts is not None and (len(alerts) or alerts.memory_bytes != DEFAULT_MEMORY_BYTES):
+        manifest = msgspec.structs.replace(manifest, alert_state=files.unique_name())
+        write_arrays(layout.alert_state(manifest.alert_state), ALERT_STATE_KIND, {}, alerts.to_arrays())
     try:
-        publish(layout, base.successor(entries, source=SOURCE + engine.name))
+        publish(layout, manifest)
     except VersionTaken:
         raise TocsinError(f"another process wrote to {directory} during this save; save again") from None
     collect(layout)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from datetime import datetime
+from typing import Any
 
 import msgspec
 
-from tocsin.schemas.records import Mode
+from tocsin.schemas.records import AlertStatus, Mode
 from tocsin.schemas.values import Value
 
 
@@ -22,6 +23,7 @@ class Subscription(msgspec.Struct, frozen=True):
     not_after: datetime | None = None
     labels: dict[str, str] = {}
     topic: str | None = None
+    alert: dict[str, Any] | None = None
 
 
 class Match(msgspec.Struct, frozen=True):
@@ -30,6 +32,29 @@ class Match(msgspec.Struct, frozen=True):
     id: str
     score: float
     labels: dict[str, str]
+
+
+class Alert(msgspec.Struct, frozen=True):
+    """A notification of a subscription that has an alert policy.
+
+    Attributes
+    ----------
+    id, score, labels
+        As in `Match`. The score is 0 if the event does not match.
+    key
+        The values of each attribute in the policy's ``per``.
+    status
+        ``firing``, ``silent`` or ``resolved``.
+    time
+        The time of the event that it cites. For ``silent`` that is the key's last match.
+    """
+
+    id: str
+    score: float
+    labels: dict[str, str]
+    key: dict[str, list[Value | None]]
+    status: AlertStatus
+    time: datetime
 
 
 class PredicateResult(msgspec.Struct, frozen=True, repr_omit_defaults=True):

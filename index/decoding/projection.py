@@ -74,7 +74,8 @@ def _of_segment(live: LiveSegment) -> Projection:
     if not isinstance(live.matcher, BlockMatcher):
         return EVERYTHING
     if live.segment not in _OF_SEGMENT:
-        _OF_SEGMENT[live.segment] = _of_block_index(live.segment.parts)
+        keys = Projection(live.segment.rows.key_shapes.attributes)
+        _OF_SEGMENT[live.segment] = Projection.union([_of_block_index(live.segment.parts), keys])
     return _OF_SEGMENT[live.segment]
 
 

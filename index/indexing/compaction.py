@@ -59,7 +59,7 @@ def stats_of(entries: Iterable[SegmentEntry]) -> list[SegmentStat]:
 
 def _stat(entry: SegmentEntry) -> SegmentStat:
     segment = entry.segment
-    return SegmentStat(segment.name, segment.count, entry.dead_count, segment.shard, segment.outdated)
+    return SegmentStat(segment.name, segment.count, entry.dead_count, segment.shard, segment.outdated, segment.alerts)
 
 
 def compact(directory: AnyPath | IndexDirectory, engine: Engine) -> list[int]:

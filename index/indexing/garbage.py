@@ -11,7 +11,7 @@ import msgspec
 from tocsin.index.segments.manifest import Manifest, read_manifest, versions
 from tocsin.index.segments.pins import pinned_versions
 from tocsin.index.storage import files
-from tocsin.index.storage.directory import DELETIONS, INCREMENT, MANIFEST, SEGMENT, AnyPath, IndexDirectory
+from tocsin.index.storage.directory import ALERT_STATE, DELETIONS, INCREMENT, MANIFEST, SEGMENT, AnyPath, IndexDirectory
 from tocsin.index.storage.files import TEMPORARY, DamagedFile, Location
 from tocsin.index.storage.remote_path import TOUCHED
 
@@ -81,7 +81,7 @@ def _old_files(layout: IndexDirectory, superseded: float, unpublished: float) ->
     expire only if no merge process is running to fold them.
     """
     periods = {
-        layout.segments: {SEGMENT: unpublished, TEMPORARY: unpublished, TOUCHED: unpublished},
+        layout.segments: {SEGMENT: unpublished, TEMPORARY: unpublished, TOUCHED: unpublished, ALERT_STATE: superseded},
         layout.dead: {DELETIONS: superseded, TEMPORARY: superseded},
         layout.manifests: {TEMPORARY: superseded},
         layout.statistics: {INCREMENT: unpublished, TEMPORARY: superseded},
@@ -128,4 +128,5 @@ def _recent(layout: IndexDirectory, present: list[int], superseded: float) -> se
 
 def _referenced_files(layout: IndexDirectory, manifest: Manifest) -> list[Location]:
     paths = [layout.segment(entry.segment.name) for entry in manifest.segments]
+    paths += [layout.alert_state(manifest.alert_state)] if manifest.alert_state else []
     return paths + [layout.dead_set(entry.dead) for entry in manifest.segments if entry.dead is not None]

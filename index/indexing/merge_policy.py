@@ -41,6 +41,8 @@ class SegmentStat:
         Its shard. Only segments of the same shard are merged.
     outdated
         Whether it was built with earlier word rules. It is then rewritten, on its own if no merge includes it.
+    alerts
+        Whether its subscriptions have alert policies. It is then merged only with others of that kind.
     """
 
     name: str
@@ -48,6 +50,12 @@ class SegmentStat:
     dead: int
     shard: int = 0
     outdated: bool = False
+    alerts: bool = False
+
+    @property
+    def group(self) -> tuple[int, bool]:
+        """What the inputs of a merge have in common."""
+        return self.shard, self.alerts
 
     @property
     def alive(self) -> int:
@@ -69,9 +77,9 @@ def plan(sizes: Sequence[SegmentStat]) -> list[MergePlan]:
     """
     empty = [s for s in sizes if s.alive == 0]
     plans = [empty] if empty else []
-    levels: dict[tuple[int, int], list[SegmentStat]] = {}
+    levels: dict[tuple[int, tuple[int, bool]], list[SegmentStat]] = {}
     for stat in sorted((s for s in sizes if s.alive > 0), key=lambda s: s.alive):
-        levels.setdefault((_level(stat.alive), stat.shard), []).append(stat)
+        levels.setdefault((_level(stat.alive), stat.group), []).append(stat)
     for _, members in sorted(levels.items()):
         plans += _merges(members)
     return [MergePlan(tuple(stat.name for stat in stats)) for stats in plans]
@@ -84,8 +92,8 @@ def plan_forced_merge(sizes: Sequence[SegmentStat], rewrite: bool = False) -> li
     """
     batches: list[list[SegmentStat]] = []
     total = 0
-    for stat in sorted(sizes, key=lambda s: (s.shard, s.alive)):
-        if not batches or batches[-1][0].shard != stat.shard or total + stat.alive > MERGED_LIMIT:
+    for stat in sorted(sizes, key=lambda s: (s.group, s.alive)):
+        if not batches or batches[-1][0].group != stat.group or total + stat.alive > MERGED_LIMIT:
             batches.append([])
             total = 0
         batches[-1].append(stat)

@@ -110,6 +110,18 @@ class Snapshot:
             bytes=sum(entry.segment.bytes for entry in entries),
         )
 
+    @cached_property
+    def with_policies(self) -> Snapshot | None:
+        """The subscriptions that have alert policies, or None if there are none."""
+        chosen = [live for live in self.segments if live.segment.info.alerts]
+        return Snapshot(self.version, chosen, self.absorbed, self.shards) if chosen else None
+
+    @cached_property
+    def without_policies(self) -> Snapshot:
+        """The other subscriptions."""
+        chosen = [live for live in self.segments if not live.segment.info.alerts]
+        return Snapshot(self.version, chosen, self.absorbed, self.shards)
+
     def match(self, block: EventBlock, most: int | None = None) -> MergedMatches:
         """Return each event's top-k matches over all segments, by descending score and then ascending id.
 

@@ -64,6 +64,8 @@ class Manifest(msgspec.Struct, frozen=True, omit_defaults=True):
         The text analyser, fixed by the first version.
     shards
         The number of shards, fixed by the first version. Omitted from the file if it is 1.
+    alert_state
+        The name of the file with a saved matcher's alert state, if it has one. A job keeps its state in Kafka.
     """
 
     format: int
@@ -76,6 +78,7 @@ class Manifest(msgspec.Struct, frozen=True, omit_defaults=True):
     segments: tuple[SegmentEntry, ...]
     analyser: str
     shards: int = 1
+    alert_state: str = ""
 
     @property
     def published(self) -> float:

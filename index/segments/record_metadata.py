@@ -13,12 +13,13 @@ NOTE = "record_metadata"
 _NAMES = tuple(name.encode() for name in METADATA)
 
 
-def metadata_note(bodies: PackedRows | ByteRows) -> dict[str, str]:
+def metadata_note(bodies: PackedRows | ByteRows, policies: ByteRows | None = None) -> dict[str, str]:
     """Return the file note for a segment with these stored subscriptions, which is empty if none has such a name.
 
     Searching the encoded bodies finds a name in any predicate of any engine. A false positive costs only time.
     """
-    return {NOTE: "1"} if PackedRows.packed(bodies).contains_any(_NAMES) else {}
+    keys = b"" if policies is None else policies.data.tobytes()
+    return {NOTE: "1"} if PackedRows.packed(bodies).contains_any(_NAMES) or any(n in keys for n in _NAMES) else {}
 
 
 def needs_metadata(notes: Mapping[str, str]) -> bool:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any, Literal, NamedTuple
 
 import msgspec
@@ -15,6 +15,7 @@ import numpy.typing as npt
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine, EstimatingEngine, Parts
 from tocsin.index.observed.statistics import EventStatistics, decode, encode
+from tocsin.index.segments.key_shapes import KeyShapes
 from tocsin.index.segments.record_metadata import metadata_note
 from tocsin.index.segments.shared_leaves import SharedLeaves
 from tocsin.index.segments.stored_expression import MAX_SHALLOW_BYTES, StoredExpression, from_stored, to_stored
@@ -23,6 +24,7 @@ from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, 
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
 from tocsin.index.storage.files import DamagedFile
 from tocsin.index.storage.packed_rows import PackedRows
+from tocsin.schemas.alerts import decode_policy, encode_policy
 from tocsin.schemas.functions.words import REVISION
 from tocsin.schemas.records import Subscription
 
@@ -36,7 +38,8 @@ class SegmentInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     """The identity of a segment file, as recorded in a manifest.
 
     ``checksum`` covers the whole file. ``word_rules`` is the `tocsin.schemas.functions.words.REVISION` that split the
-    segment's keywords, and that splits the texts of events for this segment.
+    segment's keywords, and that splits the texts of events for this segment. ``alerts`` is set if its subscriptions
+    have alert policies. Either all of them do or none, because those that do are matched without top-k.
     """
 
     name: str
@@ -45,6 +48,7 @@ class SegmentInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     checksum: int
     shard: int = 0
     word_rules: int = 1
+    alerts: bool = False
 
     @property
     def outdated(self) -> bool:
@@ -53,7 +57,7 @@ class SegmentInfo(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Body(msgspec.Struct, frozen=True, array_like=True):
-    """The stored form of a subscription, encoded as an array. The id, labels and topic have their own columns."""
+    """The stored form of a subscription, encoded as an array. The other fields have their own columns."""
 
     expression: StoredExpression
     priority: float
@@ -119,33 +123,44 @@ class StoredSubscriptions:
         match reads them.
     topics
         The output topics' names, or empty rows. None stands for a column of empty rows.
+    policies
+        The alert policies as canonical JSON, or None if no subscription has one.
     """
 
     ids: ByteRows
     bodies: PackedRows | ByteRows
     labels: ByteRows
     topics: ByteRows | None = None
+    policies: ByteRows | None = None
 
     @classmethod
     def of(cls, subscriptions: Sequence[Subscription]) -> StoredSubscriptions:
         """Encode subscriptions as columns."""
         has_topics = any(s.topic for s in subscriptions)
+        policies = [s.alert for s in subscriptions if s.alert is not None]
+        if 0 < len(policies) < len(subscriptions):
+            raise ValueError("subscriptions with alert policies need segments of their own; see split_by_policy")
         return cls(
             ByteRows.of([s.id.encode() for s in subscriptions]),
             PackedRows.of([_encode_body(s) for s in subscriptions]),
             ByteRows.of([_labels_encoder.encode(s.labels) if s.labels else b"" for s in subscriptions]),
             ByteRows.of([(s.topic or "").encode() for s in subscriptions]) if has_topics else None,
+            ByteRows.of(list(map(cache(encode_policy), policies))) if policies else None,
         )
 
     @classmethod
     def concatenate(cls, tables: Sequence[StoredSubscriptions]) -> StoredSubscriptions:
         """Concatenate several tables."""
         has_topics = any(t.topics is not None for t in tables)
+        policies = [t.policies for t in tables if t.policies is not None]
+        if 0 < len(policies) < len(tables):
+            raise ValueError("segments with alert policies cannot be merged with others")
         return cls(
             ByteRows.concatenate([t.ids for t in tables]),
             PackedRows.concatenate([t.bodies for t in tables]),
             ByteRows.concatenate([t.labels for t in tables]),
             ByteRows.concatenate([t.topic_rows for t in tables]) if has_topics else None,
+            ByteRows.concatenate(policies) if policies else None,
         )
 
     def __len__(self) -> int:
@@ -156,10 +171,25 @@ class StoredSubscriptions:
         """``topics`` as a column in any case."""
         return _empty_rows(len(self)) if self.topics is None else self.topics
 
+    @cached_property
+    def policy_rows(self) -> ByteRows:
+        """``policies`` as a column in any case."""
+        return _empty_rows(len(self)) if self.policies is None else self.policies
+
+    @cached_property
+    def key_shapes(self) -> KeyShapes:
+        """What the policies read from an event."""
+        return KeyShapes.of(ByteRows.of([]) if self.policies is None else self.policies)
+
+    def validity_periods(self) -> Iterator[tuple[int | None, int | None]]:
+        """Yield each subscription's ``not_before`` and ``not_after``, without decoding its expression."""
+        return ((body.not_before, body.not_after) for body in map(_raw_body_decoder.decode, self.bodies))
+
     def take(self, ordinals: npt.NDArray[np.integer]) -> StoredSubscriptions:
         """Copy the given rows, in the given order."""
         ids, bodies, labels = self.ids.take(ordinals), self.bodies.take(ordinals), self.labels.take(ordinals)
-        return StoredSubscriptions(ids, bodies, labels, None if self.topics is None else self.topics.take(ordinals))
+        optional = (None if column is None else column.take(ordinals) for column in (self.topics, self.policies))
+        return StoredSubscriptions(ids, bodies, labels, *optional)
 
     def subscription(self, ordinal: int) -> Subscription:
         """Decode one subscription."""
@@ -170,6 +200,7 @@ class StoredSubscriptions:
             expression=from_stored(body.pop("expression")),
             labels=_labels_decoder.decode(labels) if labels else {},
             topic=self.topic_rows[ordinal].decode() or None,
+            alert=None if self.policies is None else decode_policy(self.policies[ordinal]),
             **body,
         )
 
@@ -179,7 +210,8 @@ class StoredSubscriptions:
         decode = _raw_body_decoder.decode
         found: list[Subscription] = []
         topics = [b""] * len(self) if self.topics is None else self.topics
-        for id_, data, labels, topic in zip(self.ids, self.bodies, self.labels, topics, strict=True):
+        policies = [None] * len(self) if self.policies is None else map(cache(decode_policy), self.policies)
+        for id_, data, labels, topic, policy in zip(self.ids, self.bodies, self.labels, topics, policies, strict=True):
             body = decode(data)
             found.append(
                 Subscription(
@@ -192,6 +224,7 @@ class StoredSubscriptions:
                     body.not_after,
                     _labels_decoder.decode(labels) if labels else {},
                     topic.decode() if topic else None,
+                    policy,
                 )
             )
         return found
@@ -208,7 +241,7 @@ class Segment:
     engine
         Name of the engine that built ``parts``.
     rows
-        Ids, bodies, labels and topics.
+        The stored fields of the subscriptions.
     parts
         The engine's arrays.
     file
@@ -252,13 +285,19 @@ class Segment:
         rows = _rows(file)
         parts = {n.removeprefix("engine/"): array for n, array in file.arrays.items() if n.startswith("engine/")}
         shard, word_rules = int(file.notes.get(SHARD, 0)), int(file.notes.get(WORD_RULES, 1))
-        info = SegmentInfo(name, file.bytes, len(rows), file.checksum, shard, word_rules)
+        info = SegmentInfo(name, file.bytes, len(rows), file.checksum, shard, word_rules, rows.policies is not None)
         return cls(info, file.notes["engine"], rows, parts, file)
 
     def expect(self, wanted: SegmentInfo) -> None:
         """Raise `DamagedFile` unless this is exactly the file that the manifest describes."""
         if self.info != wanted:
             raise DamagedFile(self.file.path, str(self.info), str(wanted))
+
+
+def split_by_policy(subscriptions: Sequence[Subscription]) -> list[list[Subscription]]:
+    """Return the subscriptions without alert policies and those with them, leaving out an empty group."""
+    groups = [s for s in subscriptions if s.alert is None], [s for s in subscriptions if s.alert is not None]
+    return [group for group in groups if group]
 
 
 def write_segment(
@@ -273,7 +312,7 @@ def write_segment(
     engine
         The engine that builds the segment's arrays.
     subscriptions
-        At least one subscription, with distinct ids, in any order.
+        At least one subscription, with distinct ids, in any order. Either all have alert policies or none.
     shard
         The shard that all of the ids belong to.
 
@@ -304,9 +343,9 @@ def write_rows(
     layout.create()
     name = files.unique_name()
     arrays = _build_arrays(engine, subscriptions, rows, statistics)
-    notes = _notes(engine, shard) | metadata_note(rows.bodies)
+    notes = _notes(engine, shard) | metadata_note(rows.bodies, rows.policies)
     length, checksum = write_arrays(layout.segment(name), KIND, notes, arrays)
-    return SegmentInfo(name, length, len(rows), checksum, shard, REVISION)
+    return SegmentInfo(name, length, len(rows), checksum, shard, REVISION, rows.policies is not None)
 
 
 def _notes(engine: Engine, shard: int) -> dict[str, str]:
@@ -357,6 +396,8 @@ def _columns(rows: StoredSubscriptions) -> dict[str, npt.NDArray[Any]]:
     }
     if rows.topics is not None and len(rows.topics.data):
         arrays |= {"topics/data": rows.topics.data, "topics/offsets": rows.topics.small().offsets}
+    if rows.policies is not None:
+        arrays |= {"policies/data": rows.policies.data, "policies/offsets": rows.policies.small().offsets}
     return arrays
 
 
@@ -370,8 +411,11 @@ def _rows(file: ArrayFile) -> StoredSubscriptions:
         bodies = ByteRows(arrays["bodies/data"], arrays["bodies/offsets"])
     offsets = arrays["labels/offsets"]
     labels = ByteRows(arrays["labels/data"], offsets) if len(offsets) > 1 else _empty_rows(len(ids))
-    topics = ByteRows(arrays["topics/data"], arrays["topics/offsets"]) if "topics/data" in arrays else None
-    return StoredSubscriptions(ids, bodies, labels, topics)
+    optional = (
+        ByteRows(arrays[f"{name}/data"], arrays[f"{name}/offsets"]) if f"{name}/data" in arrays else None
+        for name in ("topics", "policies")
+    )
+    return StoredSubscriptions(ids, bodies, labels, *optional)
 
 
 def _empty_rows(count: int) -> ByteRows:

@@ -12,7 +12,7 @@ from tocsin.index.storage.files import Location
 from tocsin.index.storage.remote_path import RemotePath
 
 SEGMENT, DELETIONS, MANIFEST, PIN = ".seg", ".dead", ".json", ".pin"
-INCREMENT, STATISTICS = ".seen", ".stats"
+INCREMENT, STATISTICS, ALERT_STATE = ".seen", ".stats", ".alerts"
 """File name suffixes."""
 
 SCHEME = "://"
@@ -69,6 +69,10 @@ class IndexDirectory:
     def segment(self, name: str) -> Location:
         """Return the path of a segment."""
         return self.segments / f"{name}{SEGMENT}"
+
+    def alert_state(self, name: str) -> Location:
+        """Return the path of the alert state that `tocsin.Matcher.save` writes."""
+        return self.segments / f"{name}{ALERT_STATE}"
 
     def dead_set(self, name: str) -> Location:
         """Return the path of a deletion file."""

@@ -145,9 +145,12 @@ def encode_event_avro(event: Event) -> bytes:
 
 
 def encode_subscription_avro(subscription: Subscription) -> bytes:
-    """Encode a subscription with ``subscription.avsc``, without a registry prefix. That schema has no ``topic``."""
-    if subscription.topic is not None:
-        raise ValidationError("subscription.unknown_member", "subscription.avsc has no topic; use JSON", "$.topic")
+    """Encode a subscription with ``subscription.avsc``, without a registry prefix. It has no topic and no policy."""
+    for name in ("topic", "alert"):
+        if getattr(subscription, name) is not None:
+            raise ValidationError(
+                "subscription.unknown_member", f"subscription.avsc has no {name}; use JSON", f"$.{name}"
+            )
     record = {
         "expression": encode_expression(subscription.expression).decode(),
         "priority": subscription.priority,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from tocsin.schemas.alerts import format_policy
 from tocsin.schemas.codecs.json_event import decode_event, encode_event
 from tocsin.schemas.codecs.json_leaves import get_leaf_cache
 from tocsin.schemas.codecs.json_syntax import json_error, parse
@@ -151,5 +152,6 @@ def encode_subscription(subscription: Subscription) -> bytes:
             not_after=as_time(subscription.not_after),
             labels=subscription.labels or None,
             topic=subscription.topic,
+            alert=None if subscription.alert is None else format_policy(subscription.alert),
         )
     )

@@ -8,6 +8,7 @@ from typing import Any, Final, get_args
 
 import msgspec
 
+from tocsin.schemas.alerts import parse_policy
 from tocsin.schemas.codecs.json_syntax import parse
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Expression
@@ -51,6 +52,7 @@ class SubscriptionFields(msgspec.Struct, kw_only=True, forbid_unknown_fields=Tru
     mapping: Any = None
     strict: bool | None = None
     topic: str | None = None
+    alert: Any = None
 
 
 def to_subscription(
@@ -102,6 +104,7 @@ def to_subscription(
         not_after=_microseconds(members.not_after, "$.not_after"),
         labels=members.labels or {},
         topic=members.topic,
+        alert=None if members.alert is None else parse_policy(members.alert, limits),
     )
     try:
         check_subscription(subscription, limits, _TREE, magnitude)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from tocsin.index.api.matcher import Matcher
-    from tocsin.index.api.results import Explanation, Match, PredicateResult, Subscription
+    from tocsin.index.api.results import Alert, Explanation, Match, PredicateResult, Subscription
     from tocsin.schemas.errors import TocsinError, ValidationError
     from tocsin.schemas.functions.texts import set_analyser
     from tocsin.schemas.limits import Limits
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from tocsin.stream.counts.store import MatchCount
 
 __all__ = [
+    "Alert",
     "Client",
     "DeadLetter",
     "Explanation",
@@ -39,6 +40,7 @@ __all__ = [
 ]
 
 _MODULES = {
+    "Alert": "index.api.results",
     "Client": "stream.client.client",
     "DeadLetter": "stream.client.results",
     "Explanation": "index.api.results",

@@ -14,6 +14,7 @@ from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.contract.engine import Engine, SelectiveEngine
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import SegmentInfo, write_segment
+from tocsin.index.segments.segment import split_by_policy
 from tocsin.index.segments.shards import shard_numbers
 from tocsin.schemas.codecs.json_codec import decode_id, encode_subscription
 from tocsin.schemas.errors import TocsinError, ValidationError
@@ -33,7 +34,8 @@ class IndexTask(msgspec.Struct, frozen=True):
     """The parameters of the indexing tasks of one micro-batch.
 
     A rebuild reads the records below the ``committed`` offsets again. The driver decides whether their dead letters
-    are new. Dead letters go through the spool, because a topic can hold very many invalid records.
+    are new. Dead letters go through the spool, because a topic can hold very many invalid records. If
+    ``alerts_unavailable`` gives a reason, subscriptions with alert policies are rejected with it.
     """
 
     index: str
@@ -46,10 +48,13 @@ class IndexTask(msgspec.Struct, frozen=True):
     shards: int = 1
     committed: Offsets = {}
     output_topics: tuple[str, ...] = ()
+    alerts_unavailable: str = ""
 
 
 class IndexedPartition(msgspec.Struct, frozen=True):
     """One task's result for one shard: at most one unpublished segment, and the ids to delete.
+
+    A shard that has subscriptions with and without alert policies has two results.
 
     ``partition`` orders the segments of a micro-batch, so that a replay publishes them in the same order.
     ``atomic`` tells whether the task read a record with `ATOMIC_HEADER`.
@@ -94,11 +99,13 @@ def index_records(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterato
 def write_shards(
     task: IndexTask, partition: int, latest: Mapping[str, Subscription | None]
 ) -> Iterator[IndexedPartition]:
-    """Write each shard's subscriptions to a segment. An id that maps to None is to be deleted."""
+    """Write each shard's subscriptions to segments. An id that maps to None is to be deleted."""
+    engine = engine_named(task.engine)
     for shard, ids in enumerate(_ids_by_shard(latest, task.shards)):
         live = [subscription for id_ in ids if (subscription := latest[id_]) is not None]
-        segment = write_segment(task.index, engine_named(task.engine), live, shard) if live else None
-        yield IndexedPartition(partition, segment, [id_ for id_ in ids if latest[id_] is None])
+        segments = [write_segment(task.index, engine, group, shard) for group in split_by_policy(live)]
+        yield IndexedPartition(partition, next(iter(segments), None), [id_ for id_ in ids if latest[id_] is None])
+        yield from (IndexedPartition(partition, segment, []) for segment in segments[1:])
 
 
 def check_engine(engine: Engine, subscription: Subscription) -> Subscription:
@@ -180,6 +187,8 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> It
             task.placing.check(key, partition)
             subscription = None if value is None else check_engine(engine, decode(id_, value))
             check_topic_permitted(subscription, task.output_topics)
+            if task.alerts_unavailable and subscription is not None and subscription.alert is not None:
+                raise ValidationError("alert.unavailable", task.alerts_unavailable, "$.alert")
         except ValidationError as error:
             letter = DeadLetter(key, value, error.code, str(error), task.topic, partition, offset)
             if offset >= task.committed.get(partition, 0):

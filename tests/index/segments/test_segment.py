@@ -72,7 +72,7 @@ def test_subscriptions_round_trip_in_id_order(written: tuple[IndexDirectory, str
 
 def test_the_body_and_its_columns_cover_every_field_of_a_subscription() -> None:
     fields = {field.name for field in msgspec.structs.fields(Subscription)}
-    assert {*Body.__struct_fields__, "id", "labels", "topic"} == fields
+    assert {*Body.__struct_fields__, "id", "labels", "topic", "alert"} == fields
     assert all(getattr(FULL, f.name) != f.default for f in msgspec.structs.fields(Subscription))
 
 

@@ -25,8 +25,9 @@ from tests.support.index.golden import (
 from tests.support.local import local
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.indexing.compaction import stats_of
 from tocsin.index.indexing.merge import merge
-from tocsin.index.indexing.merge_policy import MergePlan
+from tocsin.index.indexing.merge_policy import plan_forced_merge
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.search.reader import IndexReader, Snapshot
 from tocsin.index.segments import statistics_store
@@ -97,11 +98,10 @@ def test_the_statistics_are_readable(layout: IndexDirectory) -> None:
 
 def test_the_directory_accepts_updates_and_merges(layout: IndexDirectory) -> None:
     IndexWriter(layout, SOURCE).publish([], ["always"], {0: 29})
-    names = tuple(entry.segment.name for entry in latest(layout).segments)
-    version = merge(layout, MergePlan(names), BlockEngine())
-    assert version is not None
-    snapshot = IndexReader(layout, [BlockEngine()]).at(version)
-    assert [len(live.dead) for live in snapshot.segments] == [0]
+    for plan in plan_forced_merge(stats_of(latest(layout).segments), rewrite=True):
+        assert merge(layout, plan, BlockEngine()) is not None
+    snapshot = IndexReader(layout, [BlockEngine()]).at(latest(layout).version)
+    assert [len(live.dead) for live in snapshot.segments] == [0] * (1 + (snapshot.with_policies is not None))
     got = {id_ for row in matched(snapshot) for id_, _ in row}
     wanted = {id_ for row in recorded_answers(layout, "latest") for id_, _ in row}
     assert wanted - {"always"} <= got

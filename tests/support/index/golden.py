@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import shutil
 import sys
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -15,6 +16,7 @@ from unittest import mock
 import msgspec
 
 from tests.support.local import local
+from tocsin import Matcher
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.indexing.merge import merge
@@ -68,6 +70,9 @@ RECORDS: dict[str, dict[str, Any]] = {
 DUPLICATES = {id_: {"filter": "carrier = 'B6' and origin = 'JFK'^0.5", "priority": 0.5} for id_ in ("as", "he", "says")}
 """Duplicate subscriptions, which share one posting from format 4 on."""
 
+ALERTS = {"quiet": {"filter": "origin exists", "alert": {"per": ["origin"], "cooldown": "10m"}}}
+"""Subscriptions with a policy, which have a segment of their own from format 7 on."""
+
 REPLACED = {"not-in": {"filter": "carrier = 'B6'^4"}, "new": {"filter": "delay < 0 or n = 1"}}
 REMOVED = ["true"]
 MERGED_LATE = {"late": {"filter": "note has 'late'"}, "new": {"filter": "n = 1 and m exists"}}
@@ -107,7 +112,7 @@ def first(format_: int = FORMAT) -> dict[str, dict[str, Any]]:
 
 def final(format_: int = FORMAT) -> list[Subscription]:
     """Return the subscriptions of the latest version."""
-    records = first(format_) | REPLACED | MERGED_LATE
+    records = first(format_) | REPLACED | MERGED_LATE | (ALERTS if format_ >= 7 else {})
     return subscriptions({id_: record for id_, record in records.items() if id_ not in REMOVED})
 
 
@@ -138,10 +143,28 @@ def write(root: Path) -> None:
         names = tuple(entry.segment.name for entry in latest(layout).segments)
         merge(layout, MergePlan(names), engine)
     writer.publish([write_segment(layout, engine, subscriptions(REPLACED))], REMOVED, {0: 26})
-    writer.publish([write_segment(layout, engine, subscriptions(MERGED_LATE))], [], {0: 28})
+    writer.publish([write_segment(layout, engine, subscriptions(late)) for late in (MERGED_LATE, ALERTS)], [], {0: 28})
     statistics_store.add(layout, observed(events()[1:3]))
     expected = {"latest": answers(final()), "pinned": answers(pinned())}
     local(layout.root / ANSWERS).write_bytes(msgspec.json.format(msgspec.json.encode(expected), indent=1) + b"\n")
+
+
+SAVED_PREFIX = "saved-alerts-"
+START = datetime(2026, 3, 1, tzinfo=UTC)
+SAVED_POLICIES = {
+    "cooldown": {"per": ["k"], "cooldown": "10m"},
+    "count": {"per": ["k"], "count": 2, "within": "5m", "distinct": "v"},
+    "run": {"per": ["k"], "on_change": True, "resolved": True},
+    "silence": {"per": ["k"], "silence": "5m"},
+}
+
+
+def save_alerts(root: Path) -> None:
+    """Save a matcher that has seen one event under every kind of policy."""
+    matcher = Matcher()
+    matcher.add_many({id_: {"filter": "v > 0", "alert": policy} for id_, policy in SAVED_POLICIES.items()})
+    matcher.notify([{"k": "a", "v": 1}], [START])
+    matcher.save(root)
 
 
 def main() -> int:
@@ -151,6 +174,8 @@ def main() -> int:
         return 1
     shutil.rmtree(root, ignore_errors=True)
     write(root)
+    shutil.rmtree(DATA / f"{SAVED_PREFIX}{FORMAT}", ignore_errors=True)
+    save_alerts(DATA / f"{SAVED_PREFIX}{FORMAT}")
     print(f"wrote {root}, {sum(path.stat().st_size for path in root.rglob('*') if path.is_file()):,} bytes")
     return 0
 

@@ -1,0 +1,57 @@
+"""Finds how the subscriptions with policies differ between an index version and the alert state."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from tocsin.index.alerts.messages import Definition
+from tocsin.index.alerts.state import AlertState
+from tocsin.index.segments.deletions import Ordinals
+from tocsin.index.segments.segment import Segment
+
+PolicySegment = tuple[Segment, Ordinals]
+"""A segment of subscriptions with policies, and its deleted ordinals."""
+
+
+class Changes(NamedTuple):
+    """The arguments of `AlertState.update`."""
+
+    changed: list[Definition]
+    removed: list[bytes]
+
+
+class ChangeTracker:
+    """Compares successive versions with a state. After the first, it reads only the segments that have changed."""
+
+    def __init__(self) -> None:
+        self._seen: dict[str, PolicySegment] | None = None
+
+    def compare(self, segments: Sequence[PolicySegment], state: AlertState) -> Changes:
+        """Return what the state lacks. The caller applies that before the next comparison."""
+        current = {segment.info.name: (segment, deleted) for segment, deleted in segments}
+        seen = self._seen or {}
+        gone = set(state.ids()) if self._seen is None else set[bytes]()
+        for name, (segment, deleted) in seen.items():
+            if name not in current:
+                gone.update(segment.rows.ids.take(np.delete(np.arange(segment.info.count), deleted)))
+            elif len(current[name][1]) > len(deleted):
+                gone.update(segment.rows.ids.take(np.setdiff1d(current[name][1], deleted, assume_unique=True)))
+        changed = []
+        for name, (segment, deleted) in current.items():
+            for definition in () if name in seen else _definitions(segment, deleted):
+                gone.discard(definition.id)
+                if definition != state.get(definition.id):
+                    changed.append(definition)
+        self._seen = current
+        return Changes(changed, sorted(gone))
+
+
+def _definitions(segment: Segment, deleted: Ordinals) -> Iterator[Definition]:
+    rows, skipped = segment.rows, set(deleted.tolist())
+    columns = zip(rows.ids, rows.policy_rows, rows.labels, rows.topic_rows, rows.validity_periods(), strict=True)
+    for ordinal, (id_, policy, labels, topic, period) in enumerate(columns):
+        if ordinal not in skipped:
+            yield Definition(id_, policy, labels, topic, *period)

@@ -1,0 +1,91 @@
+"""Chooses the entries that the alert state keeps, and copies them to new arrays."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from tocsin.index.alerts import layout as at
+from tocsin.index.alerts.kernels import link_entries
+from tocsin.index.alerts.layout import Int64s, Tables
+from tocsin.index.columns.slices import slice_indices
+
+KEPT_SHARE = 0.875
+"""Eviction leaves this share of the limit in use, so that its cost is spread over many new keys."""
+
+MIN_FULL_BYTES = 1 << 16
+
+SPARE_WORDS = 1 << 13
+"""More than one match can add to a window. The kernel checks the size only between matches."""
+
+MIN_PAUSE, PAUSE_PER_ENTRY = 60_000_000, 100
+"""Expired entries are removed after this many microseconds of the clock, which keeps the cost below one per cent."""
+
+_OUTPUT_ROWS = 1 << 12
+
+
+def compact(tables: Tables) -> Tables:
+    """Return the state without removed subscriptions, expired entries and unused blobs, and within its limit."""
+    counters, rules = tables.counters.copy(), tables.rules
+    entries = tables.entries[: counters[at.ENTRIES]]
+    is_needed = (entries[:, at.EXPIRES] > counters[at.CLOCK]) | (
+        entries[:, at.FLAGS] & (at.OPEN | at.AWAITS_RESOLVED) != 0
+    )
+    kept = np.flatnonzero(is_needed & (rules[entries[:, at.SLOT], at.IS_LIVE] != 0))
+    slots, blobs = entries[kept, at.SLOT], entries[kept, at.BLOB]
+    has_blob = (blobs != at.NONE) & (entries[kept, at.FLAGS] != at.AWAITS_RESOLVED)
+    has_blob[has_blob] = tables.arena[blobs[has_blob] + 1] > 0
+    words = np.zeros(len(kept), np.int64)
+    words[has_blob] = at.BLOB_HEADER + tables.arena[blobs[has_blob]]
+
+    budget = int(KEPT_SHARE * counters[at.LIMIT_BYTES])
+    if at.ENTRY_BYTES * len(kept) + 8 * words.sum() > budget:
+        stays = choose_survivors(slots, entries[kept, at.TOUCHED], at.ENTRY_BYTES + 8 * words, budget)
+        rules[:, at.EVICTED] += np.bincount(np.delete(slots, stays), minlength=len(rules))
+        kept, slots, blobs, words = kept[stays], slots[stays], blobs[stays], words[stays]
+    rules[:, at.KEYS] = np.bincount(slots, minlength=len(rules))
+
+    counters[at.ENTRIES], counters[at.WORDS] = len(kept), words.sum()
+    counters[at.FULL_BYTES] = min(counters[at.LIMIT_BYTES], max(MIN_FULL_BYTES, 2 * used_bytes(counters)))
+    counters[at.NEXT_COMPACTION] = counters[at.CLOCK] + max(MIN_PAUSE, PAUSE_PER_ENTRY * len(kept))
+    fresh = allocate(rules, counters)
+    np.take(entries, kept, axis=0, out=fresh.entries[: len(kept)], mode="clip")  # the default mode uses a buffer
+    fresh.entries[: len(kept), at.BLOB] = np.where(words > 0, np.cumsum(words) - words, at.NONE)
+    np.take(tables.arena, slice_indices(blobs, words), out=fresh.arena[: counters[at.WORDS]], mode="clip")
+    link_entries(fresh)
+    return fresh
+
+
+def choose_survivors(slots: Int64s, touched: Int64s, sizes: Int64s, budget: int) -> Int64s:
+    """Return the entries that fit in a budget, ascending. The largest subscriptions lose their least recent ones.
+
+    An entry's *depth* is the size of its subscription's entries up to and including it, most recent first. Keeping the
+    shallowest entries cuts all subscriptions above some size down to that size, and leaves the others alone.
+    """
+    order = np.lexsort((-touched, slots))
+    depth = np.cumsum(sizes[order])
+    starts = np.flatnonzero(np.diff(slots[order], prepend=-1))
+    depth -= np.repeat(depth[starts] - sizes[order[starts]], np.diff(starts, append=len(order)))
+    order = order[np.lexsort((order, -touched[order], depth))]
+    return np.sort(order[: np.searchsorted(np.cumsum(sizes[order]), budget, side="right")])
+
+
+def used_bytes(counters: Int64s) -> int:
+    """Return the size that counts towards the limit."""
+    return int(at.ENTRY_BYTES * counters[at.ENTRIES] + 8 * counters[at.WORDS])
+
+
+def allocate(rules: Int64s, counters: Int64s) -> Tables:
+    """Return arrays for ``FULL_BYTES`` of state, with empty hash tables. Pages take memory only once they are used."""
+    capacity = max(int(counters[at.FULL_BYTES]) // at.ENTRY_BYTES + 1, int(counters[at.ENTRIES]))
+    words = max(int(counters[at.FULL_BYTES]) // 8, int(counters[at.WORDS])) + SPARE_WORDS
+    buckets = 1 << (capacity // 2).bit_length()
+    return Tables(
+        rules,
+        np.empty((capacity, at.ENTRY_COLUMNS), np.int64),
+        np.zeros(words, np.int64),
+        counters,
+        np.full(buckets, at.NONE, np.int32),
+        np.full(buckets, at.NONE, np.int32),
+        np.empty((capacity, 2), np.int64),
+        np.empty((_OUTPUT_ROWS, at.OUTPUT_COLUMNS), np.int64),
+    )

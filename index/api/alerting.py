@@ -1,0 +1,80 @@
+"""The alert state of a `Matcher`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import timedelta
+from typing import Any
+
+import msgspec
+
+from tocsin.index.alerts.changes import ChangeTracker
+from tocsin.index.alerts.matching import match_policies
+from tocsin.index.alerts.messages import AlertEvent, Firing
+from tocsin.index.alerts.state import AlertState
+from tocsin.index.api.results import Alert
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.search.reader import Snapshot
+from tocsin.schemas.alerts import encode_policy
+from tocsin.schemas.functions.instants import EPOCH
+from tocsin.schemas.records import Subscription
+from tocsin.schemas.values import SCORE_SCALE
+
+_decode_json = msgspec.json.Decoder(dict[str, Any]).decode
+
+
+class MatcherAlerts:
+    """Applies policies to the events of one matcher. It is not thread-safe.
+
+    Attributes
+    ----------
+    state
+        What the policies remember.
+    """
+
+    def __init__(self, state: AlertState) -> None:
+        self.state = state
+        self._tracker = ChangeTracker()
+        self._followed: Snapshot | None = None
+
+    def follow(self, snapshot: Snapshot) -> None:
+        """Bring the state's subscriptions up to date."""
+        if snapshot is not self._followed:
+            segments = [(live.segment, live.dead) for live in snapshot.segments if live.segment.info.alerts]
+            tracker, self._tracker = self._tracker, ChangeTracker()  # after an interrupt, compare everything
+            self.state.update(*tracker.compare(segments, self.state))
+            self._tracker, self._followed = tracker, snapshot
+
+    def reset_replaced(self, subscriptions: Iterable[Subscription]) -> None:
+        """Discard the state of those subscriptions whose policy changes, even if it changes back before any event."""
+        for new in subscriptions if len(self.state) else ():
+            old = self.state.get(new.id.encode())
+            if old is not None and (new.alert is None or old.policy != encode_policy(new.alert)):
+                self.state.update((), [old.id])
+
+    def process(self, events: dict[int, AlertEvent]) -> list[tuple[int, Alert]]:
+        """Apply events, which are given by position, and return each alert with the position of its cause."""
+        positions = list(events)
+        return [(positions[firing.cause], _to_alert(firing)) for firing in self.state.process(list(events.values()))]
+
+    def advance(self, clock: int) -> list[Alert]:
+        """Move the clock, and return the silences that are due."""
+        return [_to_alert(firing) for firings in self.state.advance(clock) for firing in firings]
+
+
+def alert_events(snapshot: Snapshot, block: EventBlock) -> dict[int, AlertEvent]:
+    """Return the events of a block that any policy of the snapshot needs, by row."""
+    alerting = snapshot.with_policies
+    return {} if alerting is None else match_policies(alerting, block).events
+
+
+def _to_alert(firing: Firing) -> Alert:
+    subscription = firing.subscription
+    return Alert(
+        subscription.id.decode(),
+        firing.points / SCORE_SCALE,
+        _decode_json(subscription.labels) if subscription.labels else {},
+        _decode_json(firing.key),
+        firing.status,
+        EPOCH + timedelta(microseconds=firing.cited.time),
+    )

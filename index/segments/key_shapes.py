@@ -1,0 +1,42 @@
+"""What the alert policies of a segment read from an event."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.schemas.alerts import decode_policy
+
+
+class KeyShape(NamedTuple):
+    """The options of a policy that matching depends on. Most policies share theirs with many others."""
+
+    per: tuple[str, ...]
+    distinct: str
+    on_change: bool
+
+
+class KeyShapes(NamedTuple):
+    """The distinct shapes of a segment, and (int32 [subscriptions]) the index of each subscription's shape."""
+
+    shapes: list[KeyShape]
+    codes: npt.NDArray[np.int32]
+
+    @classmethod
+    def of(cls, policies: ByteRows) -> KeyShapes:
+        """Read a column of encoded policies."""
+        stored = policies.to_list()
+        numbers: dict[KeyShape, int] = {}
+        codes = {}
+        for encoded in dict.fromkeys(stored):
+            policy = decode_policy(encoded)
+            codes[encoded] = numbers.setdefault(KeyShape(policy.per, policy.distinct, policy.on_change), len(numbers))
+        return cls(list(numbers), np.fromiter(map(codes.__getitem__, stored), np.int32, len(stored)))
+
+    @property
+    def attributes(self) -> frozenset[str]:
+        """The attributes that any of the policies reads."""
+        return frozenset(name for shape in self.shapes for name in (*shape.per, shape.distinct) if name)

@@ -1,0 +1,176 @@
+"""`Matcher.notify` and the oracle give the documented results, and agree on random histories."""
+
+import json
+import random
+import re
+from collections import Counter
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from tests.support.alert_workload import MINUTE, as_oracle_key, as_record, random_event, random_filter, random_policy
+from tests.support.index.golden import DATA, SAVED_PREFIX, START
+from tocsin import Alert, Match, Matcher, TocsinError, ValidationError
+from tocsin.index.reference.alert_oracle import AlertOracle, OracleAlert
+from tocsin.schemas.codecs.json_codec import decode_event
+from tocsin.schemas.values import SCORE_SCALE
+
+PAGE = (Path(__file__).parents[3] / "docs" / "alerts.md").read_text()
+EXAMPLES = re.findall(r"^\| `(\{.*\})` \| `(.*)` \| `(.*)` \|$", PAGE, re.MULTILINE)
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+def at(minutes):
+    return EPOCH + timedelta(minutes=minutes)
+
+
+class Both:
+    """A matcher and the oracle. Every call asserts that they agree."""
+
+    def __init__(self, engine="block"):
+        self.matcher, self.oracle = Matcher(engine), AlertOracle()
+
+    def put(self, id_, fields):
+        self.matcher.add_many({id_: fields})
+        self.oracle.put(as_record(id_, fields))
+
+    def remove(self, id_):
+        self.matcher.remove(id_)
+        self.oracle.remove(id_)
+
+    def notify(self, events, minutes):
+        found = self.matcher.notify(events, map(at, minutes), top=1)
+        for event, minute, results in zip(events, minutes, found, strict=True):
+            wanted = self.oracle.process(decode_event(json.dumps(event).encode(), minute * MINUTE), at(minute))
+            assert [plain(alert) for alert in results if isinstance(alert, Alert)] == wanted
+        return [result for results in found for result in results]
+
+    def advance(self, minute):
+        found = self.matcher.advance(at(minute))
+        assert Counter(map(plain, found)) == Counter(self.oracle.advance(minute * MINUTE))
+        return found
+
+
+def plain(alert):
+    return OracleAlert(alert.id, alert.status, as_oracle_key(alert.key), round(alert.score * SCORE_SCALE), alert.time)
+
+
+def play(both, steps):
+    results = []
+    for step in steps.split():
+        mark, key, minute, value = re.fullmatch(r"([@!]?)([a-z]?)(\d+):?(\w?)", step).groups()
+        event = {"x": int(mark != "!"), "k": key or None, "v": value or None}
+        alerts = both.advance(int(minute)) if mark == "@" else both.notify([event], [int(minute)])
+        results.append("".join(alert.status[0].upper() for alert in alerts) or "-")
+    return " ".join(results)
+
+
+def with_policy(policy, **fields):
+    both = Both()
+    both.put("s", {"filter": "x = 1", "alert": policy} | fields)
+    return both
+
+
+def test_the_page_has_its_examples():
+    assert len(EXAMPLES) == 11
+
+
+@pytest.mark.parametrize(("policy", "steps", "results"), EXAMPLES)
+def test_a_documented_example(policy, steps, results):
+    assert play(with_policy(json.loads(policy)), steps) == results
+
+
+def test_the_python_example_of_the_page():
+    (code,) = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+    checked, count = re.subn(r"^(.*)\n# (.*)$", r"assert (\1) == \2", code, flags=re.MULTILINE)
+    assert count == 2
+    exec(checked, {})
+
+
+@pytest.mark.parametrize(
+    ("policy", "steps", "results"),
+    [
+        ({"cooldown": "10m"}, "0 @69 5 @129 6 @199 7", "F - - - - - F"),
+        ({"cooldown": "forever"}, "0 @999999 1", "F - -"),
+        ({"per": ["k"], "on_change": True, "resolved": True}, "a0 @9999 a1 @99999 !a2", "F - - - R"),
+        ({"silence": "1m", "resolved": True}, "0 @9999 @99999 99999", "- S - R"),
+    ],
+)
+def test_an_entry_expires_an_hour_after_its_durations_unless_it_is_awaited(policy, steps, results):
+    assert play(with_policy(policy), steps) == results
+
+
+def test_events_and_deadlines_outside_the_validity_period_are_ignored():
+    period = {"not_before": at(10).isoformat(), "not_after": at(20).isoformat()}
+    run = with_policy({"per": ["k"], "on_change": True, "resolved": True}, **period)
+    assert play(run, "a9 a10 !a9 !a21 !a20") == "- F - - R"
+    assert play(with_policy({"per": ["k"], "silence": "5m"}, **period), "a15 b16 @30") == "- - S"
+
+
+def test_only_a_new_policy_or_a_removal_resets_the_state():
+    both, policy = with_policy({"cooldown": "10m"}), {"cooldown": "600s"}
+    assert play(both, "0") == "F"
+    both.put("s", {"filter": "x >= 1", "labels": {"a": "b"}, "alert": policy})
+    assert play(both, "1") == "-"
+    both.put("s", {"filter": "x >= 1", "labels": {"a": "b"}, "alert": policy | {"epoch": "2"}})
+    assert [alert.labels for alert in both.notify([{"x": 1}], [2])] == [{"a": "b"}]
+    both.remove("s")
+    both.put("s", {"filter": "x >= 1", "alert": policy | {"epoch": "2"}})
+    assert play(both, "3 4") == "F -"
+    assert both.matcher.get("s").alert == {"cooldown": "10m", "epoch": "2"}
+
+
+def test_a_policy_neither_takes_nor_loses_a_top_k_place_and_match_ignores_it():
+    both = with_policy({"cooldown": "10m"}, priority=5)
+    both.put("plain", {"filter": "x = 1"})
+    both.put("weak", {"filter": "x = 1", "priority": -1, "alert": {"cooldown": "10m"}})
+    assert [result.id for result in both.notify([{"x": 1}, {"x": 1}], [0, 1])] == ["plain", "s", "weak", "plain"]
+    assert both.matcher.match({"x": 1}, top=1) == [Match("s", 6.0, {})]
+
+
+def test_an_invalid_event_leaves_the_state_unchanged_unless_errors_are_handled():
+    matcher, errors = with_policy({"cooldown": "10m"}).matcher, []
+    with pytest.raises(ValidationError, match="event 1"):
+        matcher.notify([{"x": 1}, "{"])
+    with pytest.raises(TocsinError, match="one time per event"):
+        matcher.notify([{"x": 1}], [])
+    found = matcher.notify(["{", {"x": 1}], on_error=lambda position, _: errors.append(position))
+    assert ([len(alerts) for alerts in found], errors) == ([0, 1], [0])
+
+
+@pytest.mark.parametrize(("seed", "engine"), [*((seed, "block") for seed in range(6)), (6, "scan")])
+def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
+    rng, both, minute, statuses = random.Random(seed), Both(engine), 100, Counter()
+    policies = [random_policy(rng) for _ in range(12)]
+    for _ in range(60):
+        for _ in range(rng.choice([0, 0, 1, 6])):
+            fields = {"filter": random_filter(rng), "alert": rng.choice([None, *policies])}
+            if rng.random() < 0.2:
+                fields |= {"not_before": at(minute + 5).isoformat(), "not_after": at(minute + 40).isoformat()}
+            both.put(f"s{rng.randrange(25)}", fields)
+        if rng.random() < 0.2:
+            both.remove(f"s{rng.randrange(25)}")
+        minutes = [
+            (minute := minute + (rng.random() < 0.3)) - rng.choice([0, 0, 0, 4]) for _ in range(rng.randrange(40))
+        ]
+        found = both.notify([random_event(rng) for _ in minutes], minutes)
+        if rng.random() < 0.4:
+            found += both.advance(minute := minute + rng.choice([0, 0, 2, 75]))
+        if rng.random() < 0.1:
+            both.matcher.save(tmp_path)
+            both.matcher = Matcher.load(tmp_path)
+        statuses.update(result.status for result in found if isinstance(result, Alert))
+    assert statuses["firing"] > 100
+
+
+@pytest.mark.parametrize("directory", sorted(DATA.glob(f"{SAVED_PREFIX}*")), ids=lambda path: path.name)
+def test_the_saved_state_of_every_format_continues(directory):
+    matcher, minute = Matcher.open(directory), timedelta(minutes=1)
+    found = matcher.notify([{"k": "a", "v": 2}, {"k": "a", "v": 0}], [START + minute] * 2)
+    assert [[(alert.id, alert.status) for alert in alerts] for alerts in found] == [
+        [("count", "firing")],
+        [("run", "resolved")],
+    ]
+    (silent,) = Matcher.open(directory).advance(START + 5 * minute)
+    assert silent == Alert("silence", 0.0, {}, {"k": ["a"]}, "silent", START)
