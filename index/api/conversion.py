@@ -126,7 +126,11 @@ def summarise_explanation(full: explanation.Explanation) -> Explanation:
     """Return the public view of an explanation."""
     predicates = {
         node: PredicateResult(
-            format_filter(full.tree.nodes[node]), full.tree.holds[node], evidence.values, evidence.wrong_type
+            format_filter(full.tree.nodes[node]),
+            full.tree.holds[node],
+            evidence.values,
+            evidence.wrong_type,
+            evidence.hint,
         )
         for node, evidence in full.evidence.items()
     }

@@ -70,12 +70,15 @@ class PredicateResult(msgspec.Struct, frozen=True, repr_omit_defaults=True):
         The event's values that the predicate tested; empty if the attribute is absent.
     wrong_type
         If no value has the type that the predicate tests, a message with a remedy.
+    hint
+        If the predicate probably misreads the event for another reason, a message with a remedy.
     """
 
     filter: str
     holds: bool
     values: tuple[Value, ...]
     wrong_type: str | None = None
+    hint: str | None = None
 
 
 class Explanation(msgspec.Struct, frozen=True):

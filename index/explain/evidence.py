@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from tocsin.index.explain.hints import find_hint
 from tocsin.index.explain.wrong_types import wrong_type
 from tocsin.index.reference.oracle import leaf_holds, leaf_terms, leaf_values
 from tocsin.index.reference.oracle_keywords import keyword_names, text_words
@@ -61,6 +62,8 @@ class Evidence(NamedTuple):
         For a leaf that does not test the values of one attribute, a description of what the event has.
     wrong_type
         If no value has the type that the leaf tests, a message with a remedy.
+    hint
+        If the leaf probably misreads the event for another reason, a message with a remedy.
     """
 
     values: tuple[Value, ...]
@@ -69,13 +72,14 @@ class Evidence(NamedTuple):
     missing: tuple[Value, ...] = ()
     found: str | None = None
     wrong_type: str | None = None
+    hint: str | None = None
 
 
 def evidence(leaf: Leaf, event: Event) -> Evidence:
     """Return the evidence for a leaf's result on an event."""
     found = _of_record(leaf, event) if isinstance(leaf, RecordLeaf) else _of_values(leaf, event)
     is_met = not isinstance(leaf, NotIn | NotExists) and leaf_holds(leaf, event)
-    return found if is_met else found._replace(wrong_type=wrong_type(leaf, event))
+    return found._replace(wrong_type=None if is_met else wrong_type(leaf, event), hint=find_hint(leaf, event))
 
 
 def _of_record(leaf: RecordLeaf, event: Event) -> Evidence:

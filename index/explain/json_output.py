@@ -56,6 +56,7 @@ def _node(explanation: Explanation, place: int) -> dict[str, Any]:
 def _leaf(explanation: Explanation, place: int) -> dict[str, Any]:
     leaf: Any = explanation.tree.nodes[place]
     found = explanation.evidence[place]
+    texts = {"found": found.found, "wrong_type": found.wrong_type, "hint": found.hint}
     return {
         "filter": format_leaf(leaf),
         "predicate": msgspec.to_builtins(leaf),
@@ -72,7 +73,7 @@ def _leaf(explanation: Explanation, place: int) -> dict[str, Any]:
             }
             for term in explanation.terms[place]
         ],
-    } | {name: text for name, text in (("found", found.found), ("wrong_type", found.wrong_type)) if text is not None}
+    } | {name: text for name, text in texts.items() if text is not None}
 
 
 def _values(values: tuple[Value, ...]) -> list[Value]:

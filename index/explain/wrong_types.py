@@ -50,8 +50,19 @@ _PARSERS: dict[str, Callable[[str], object]] = {
 }
 """The types that are written as strings."""
 
-_MILLISECONDS_FROM = 10**11
-"""A larger epoch time is probably in milliseconds: as seconds, it would be after the year 5000."""
+_TIME_REMEDIES = (
+    (
+        1e4,
+        1e5,
+        "use from_epoch_seconds(({0} - 25569) * 86400) for a spreadsheet's day number, "
+        "or from_epoch_seconds({0} * 86400) for days since 1970",
+    ),
+    (1e8, 1e10, "use from_epoch_seconds({0})"),
+    (1e11, 1e13, "use from_epoch_millis({0})"),
+    (1e14, 1e16, "use from_epoch_millis({0} / 1000)"),
+    (1e17, 1e19, "use from_epoch_millis({0} / 1000000)"),
+)
+"""The magnitudes at which a number is a plausible time, by unit. Digits such as 20260314 fall between them."""
 
 
 def wrong_type(leaf: Leaf, event: Event) -> str | None:
@@ -124,8 +135,9 @@ def _message(value: Value, wanted: list[str], attribute: Attribute) -> str:
     problem = f"{shown} is {_type_of(value)}, not {' or '.join(wanted)}"
     number = to_number(value)
     if TIME in wanted and number is not None:
-        unit = "millis" if abs(number) >= _MILLISECONDS_FROM else "seconds"
-        return f"{problem}; use from_epoch_{unit}({f'to_number({name})' if isinstance(value, str) else name})"
+        operand = f"to_number({name})" if isinstance(value, str) else name
+        remedies = [remedy.format(operand) for low, high, remedy in _TIME_REMEDIES if low <= abs(number) < high]
+        return "; ".join([problem, *remedies])
     return f"{problem}; use to_number({name})" if NUMBER in wanted and number is not None else problem
 
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from difflib import get_close_matches
+from itertools import islice
 from typing import Literal
 
 import msgspec
 
+from tocsin.index.explain.hints import find_hint
 from tocsin.index.explain.wrong_types import wrong_type
 from tocsin.index.logic.flat_tree import flat_tree, is_leaf
 from tocsin.schemas.expression import SELF, AtLeast, Attribute, Compare, Derive, Element, Expression, Leaf
@@ -18,16 +20,20 @@ from tocsin.schemas.records import Event
 MAX_SUGGESTIONS = 20
 """The number of absent attributes for which a similar name is sought. Each search reads all names."""
 
+HINT_EVENTS = 20
+"""The number of events in which the cause of an absent attribute is sought."""
+
 
 class AttributeProblem(msgspec.Struct, frozen=True):
-    """An attribute that is probably misspelt, or tested with the wrong type.
+    """An attribute that is probably misspelt, misread, or tested with the wrong type.
 
     Attributes
     ----------
     attribute
         Its full name.
     kind
-        ``absent`` if no event has it; ``wrong_type`` if some events have only values that a predicate cannot accept.
+        ``absent`` if no event has it; ``wrong_type`` if some events have only values that a predicate cannot accept;
+        ``misread`` if `find_hint` has a hint for some events.
     events
         The number of events concerned.
     message
@@ -37,7 +43,7 @@ class AttributeProblem(msgspec.Struct, frozen=True):
     """
 
     attribute: str
-    kind: Literal["absent", "wrong_type"]
+    kind: Literal["absent", "wrong_type", "misread"]
     events: int
     message: str
     nearest: str | None = None
@@ -59,10 +65,12 @@ def find_attribute_problems(expression: Expression, events: Sequence[Event]) -> 
         for name in absent:
             if name not in problems:
                 nearest = _nearest(name, names) if len(problems) < MAX_SUGGESTIONS else None
-                problems[name] = _absent(name, len(events), nearest)
+                hints = _diagnose(find_hint, leaf, scope, events[:HINT_EVENTS]) if name == tested[0] else []
+                problems[name] = _absent(name, len(events), nearest, hints)
         if tested and not absent and tested[0] not in problems and not isinstance(leaf, Element):
-            messages = [message for event in events if (message := _wrong_type(leaf, scope, event))]
-            if messages:
+            if hints := _diagnose(find_hint, leaf, scope, events):
+                problems[tested[0]] = _misread(tested[0], hints, len(events))
+            elif messages := _diagnose(wrong_type, leaf, scope, events):
                 problems[tested[0]] = _mistyped(tested[0], messages, len(events))
     return list(problems.values())
 
@@ -98,11 +106,17 @@ def _tested_names(leaf: Leaf, scope: tuple[str, ...]) -> list[str]:
     return names
 
 
-def _wrong_type(leaf: Leaf, scope: tuple[str, ...], event: Event) -> str | None:
-    elements = [event]
-    for path in scope:
-        elements = [inner for outer in elements for inner in element_events(outer, path)]
-    return next(filter(None, (wrong_type(leaf, element) for element in elements)), None)
+def _diagnose(
+    diagnose: Callable[[Leaf, Event], str | None], leaf: Leaf, scope: tuple[str, ...], events: Sequence[Event]
+) -> list[str]:
+    """Return one message for each event that has any."""
+    messages: list[str] = []
+    for event in events:
+        elements = [event]
+        for path in scope:
+            elements = [inner for outer in elements for inner in element_events(outer, path)]
+        messages += islice(filter(None, (diagnose(leaf, element) for element in elements)), 1)
+    return messages
 
 
 def _nearest(name: str, names: set[str]) -> str | None:
@@ -114,9 +128,15 @@ def _nearest(name: str, names: set[str]) -> str | None:
     return folded[close[0]] if close else None
 
 
-def _absent(name: str, events: int, nearest: str | None) -> AttributeProblem:
+def _absent(name: str, events: int, nearest: str | None, hints: list[str]) -> AttributeProblem:
     remedy = "" if nearest is None else f"; did you mean {format_attribute(nearest)}?"
+    remedy = f": {hints[0]}" if hints else remedy
     return AttributeProblem(name, "absent", events, f"no event has {format_attribute(name)}{remedy}", nearest)
+
+
+def _misread(name: str, hints: list[str], events: int) -> AttributeProblem:
+    message = f"{format_attribute(name)} may be misread in {len(hints):,} of {events:,} events: {hints[0]}"
+    return AttributeProblem(name, "misread", len(hints), message)
 
 
 def _mistyped(name: str, messages: list[str], events: int) -> AttributeProblem:

@@ -16,6 +16,7 @@ from tocsin.schemas.expression import Expression
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Subscription
+from tocsin.schemas.validation.likely_mistakes import find_likely_mistakes
 from tocsin.schemas.values import WEIGHT_SUM_LIMIT
 
 __all__ = ["decode_event", "decode_id", "decode_subscription", "encode_event", "encode_subscription"]
@@ -81,7 +82,7 @@ def decode_subscription(
     limits
         The size limits to enforce.
     warn
-        Called with a message for each ambiguous part of a ``bool_query``.
+        Called with a message for each ambiguous part of a ``bool_query``, and each likely mistake in a filter or tree.
 
     Raises
     ------
@@ -89,9 +90,17 @@ def decode_subscription(
         The record is invalid; ``docs/records.md`` lists the reason codes.
     """
     check_size(value, limits)
-    cached = _decode_cached(id, value, limits)
-    if cached is not None:
-        return cached
+    subscription, is_imported = _decode_cached(id, value, limits), False
+    if subscription is None:
+        subscription, is_imported = _decode_any(id, value, limits, warn)
+    if warn is not None and not is_imported:
+        for message in find_likely_mistakes(subscription.expression):
+            warn(message)
+    return subscription
+
+
+def _decode_any(id_: str, value: bytes, limits: Limits, warn: Warn | None) -> tuple[Subscription, bool]:
+    """Decode a subscription, and return with it whether its condition is the rule of another system."""
     try:
         members = _decoder.decode(value)
     except msgspec.ValidationError as error:
@@ -99,8 +108,9 @@ def decode_subscription(
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise json_error(error, value, "subscription") from None
     except RecursionError:
-        return _decode_deep(id, value, limits)
-    return to_subscription(id, members, members.expression, limits, warn=warn)
+        return _decode_deep(id_, value, limits), False
+    is_imported = members.filter is None and members.expression is None
+    return to_subscription(id_, members, members.expression, limits, warn=warn), is_imported
 
 
 def _decode_cached(id_: str, value: bytes, limits: Limits) -> Subscription | None:

@@ -118,7 +118,7 @@ def _ignore_case(context: ErrorContext) -> Diagnosis:
         return "filter.syntax", '"has" always ignores case; remove "ignore case"'
     if context.before_kind == "IGNORE" and context.bare_word == "accents":
         return "filter.syntax", '"ignore accents" applies only to "has"; compare unaccent(name) instead'
-    if context.bare_word == "ignore" and context.before_kind == "STRING":
+    if context.bare_word == "ignore" and context.before_kind in ("STRING", "RPAR"):
         return (
             "filter.syntax",
             '"ignore case" applies only to "starts with", "ends with", "contains", "glob" and "like"; use (?i) in a '

@@ -76,11 +76,16 @@ def parameter(scene: ErrorContext) -> Diagnosis:
     return None
 
 
+_ADDRESS: Final = re.compile(r"""(?i)(?:inet|cidr)?\s*['"]?(?:\d+(?:\.\d+){3}|\d[\d.]*/\d|[\da-f]*:[\da-f]*:)""")
+
+
 def foreign_symbol(scene: ErrorContext) -> Diagnosis:
     """Diagnose a symbolic operator of another language."""
     meant = FOREIGN_SYMBOLS.get(scene.found) if scene.kind == "" else None
     if meant is None:
         return None
+    if meant == "in cidr" and not _ADDRESS.match(scene.rest):  # only PostgreSQL's operator for networks means that
+        meant = scene.found[1:]
     case_note = " Start the pattern with (?i) to ignore case." * (scene.found in ("~*", "!~*"))
     return "operator.unknown", f'unknown operator "{scene.found}"; did you mean "{meant}"{note_on(meant)}?{case_note}'
 

@@ -135,6 +135,8 @@ def _explanation(expression: Expression, event: Event) -> Iterator[str]:
         yield f"  {'true ' if matches(leaf, event) else 'false'}  {format_leaf(leaf)}  ({found})"
         if seen.wrong_type is not None:
             yield f"         wrong type: {printable(seen.wrong_type)}"
+        if seen.hint is not None:
+            yield f"         hint: {printable(seen.hint)}"
 
 
 def _leaves(expression: Expression) -> Iterator[Leaf]:

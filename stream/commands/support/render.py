@@ -118,6 +118,8 @@ def _label(explanation: Explanation, place: int) -> Text:
         text.append_text(_evidence(explanation.evidence[place], holds))
         if (problem := explanation.evidence[place].wrong_type) is not None:
             text.append(f"  wrong type: {printable(problem)}", style=MISSING)
+        if (hint := explanation.evidence[place].hint) is not None:
+            text.append(f"  hint: {printable(hint)}", style=MISSING)
     else:
         text.append(str(type(explanation.tree.nodes[place]).__struct_config__.tag), style="bold")
     text.append_text(_contribution(explanation, place))

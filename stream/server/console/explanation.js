@@ -56,8 +56,8 @@ function nodeRow(node) {
   );
 }
 
-function evidence({ wrong_type, found, met, values }) {
+function evidence({ hint, wrong_type, found, met, values }) {
   const seen = met.length ? met : values;
   const listed = seen.slice(0, SHOWN_VALUES).map((value) => JSON.stringify(value)).join(", ");
-  return wrong_type ?? found ?? (seen.length ? `event has ${listed}${seen.length > SHOWN_VALUES ? ", …" : ""}` : "absent");
+  return hint ?? wrong_type ?? found ?? (seen.length ? `event has ${listed}${seen.length > SHOWN_VALUES ? ", …" : ""}` : "absent");
 }

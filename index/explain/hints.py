@@ -1,0 +1,152 @@
+"""Diagnoses predicates that read an event otherwise than their author probably expects, although no type is wrong."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import msgspec
+
+from tocsin.index.logic.flat_tree import flat_tree, is_leaf
+from tocsin.index.reference.oracle import leaf_holds, leaf_values
+from tocsin.schemas.expression import (
+    FIELDS,
+    AtLeast,
+    Attribute,
+    ContainsAll,
+    Derive,
+    Element,
+    EqualsSet,
+    Expression,
+    In,
+    IsObject,
+    Leaf,
+    Matches,
+    NotIn,
+    Range,
+    Within,
+)
+from tocsin.schemas.filters.leaf_printer import format_attribute
+from tocsin.schemas.functions.patterns import full_match
+from tocsin.schemas.functions.structure import element_events, fields_at, items_of, parents_of
+from tocsin.schemas.records import Document, Event
+
+_TYPED_FORMS: Final = (
+    ("DataType", "StringValue"),
+    ("DataType", "BinaryValue"),
+    ("dataType", "stringValue"),
+    ("Type", "Value"),
+)
+"""The fields of an SNS message attribute: as it is published, as Lambda gets it from SQS, and as SNS delivers it."""
+
+_ENVELOPES: Final = ("", "Sns.", "Records.Sns.", "Records.")
+_DECODE_FIRST: Final = "which filters do not look into; decode it before you publish the event"
+
+
+def find_hint(leaf: Leaf, event: Event) -> str | None:
+    """Return a message with a remedy if the leaf probably misreads the event."""
+    if isinstance(leaf, AtLeast):
+        return _first_inside(leaf.args, (event,))
+    document = event.document()
+    for attribute in filter(None, (leaf.attribute, getattr(leaf, "other", None))):
+        if hint := _of_attribute(attribute, document):
+            return hint
+    if isinstance(leaf, Matches):
+        return _line_break(leaf, event)
+    if isinstance(leaf.attribute, str) and _misses_content(leaf, event):
+        if hint := _json_text(leaf.attribute, document):
+            return hint
+        if isinstance(leaf, Element):
+            return _first_inside((leaf.where,), element_events(event, leaf.attribute))
+    return None
+
+
+def _first_inside(args: Sequence[Expression], events: Sequence[Event]) -> str | None:
+    leaves = [node for arg in args for node in flat_tree(arg).nodes if is_leaf(node)]
+    return next(filter(None, (find_hint(leaf, event) for event in events for leaf in leaves)), None)
+
+
+def _misses_content(leaf: Leaf, event: Event) -> bool:
+    """Return whether a leaf looks for whole values or elements, and finds none."""
+    if isinstance(leaf, NotIn):
+        return not leaf_holds(In(leaf.attribute, leaf.values), event)
+    is_whole = isinstance(leaf, In | ContainsAll | Within | EqualsSet | Range | Element | IsObject)
+    return is_whole and not leaf_holds(leaf, event)
+
+
+def _of_attribute(attribute: Attribute, document: Document) -> str | None:
+    functions = []
+    while isinstance(attribute, Derive):
+        functions.append(attribute.function)
+        attribute = attribute.of
+    if not attribute or FIELDS in functions:
+        return None
+    name, fields = format_attribute(attribute), fields_at(document, attribute)
+    if not fields:
+        return _of_parents(attribute, document) or _envelope(attribute, document)
+    if "length" in functions and any(isinstance(field, list | tuple) for field in fields):
+        return f"{name} is an array, and length counts the characters of each item, not the items"
+    for item in items_of(fields):
+        for kind, value in _TYPED_FORMS if isinstance(item, dict) else ():
+            if value in item and str(item.get(kind)).startswith(("String", "Number", "Binary")):
+                return (
+                    f"{name} is an SNS or SQS message attribute in its typed form; flatten it to its {value} before "
+                    "you publish the event, with a Number as a number and a String.Array as an array"
+                )
+    return None
+
+
+def _of_parents(name: str, document: Document) -> str | None:
+    """Diagnose a name that leads into a string, or to a position of an array."""
+    for parent in parents_of(name.replace("[", ".")):
+        if hint := _json_text(parent, document):
+            return hint
+        step, _, rest = name[len(parent) + 1 :].partition(".")
+        is_position = name[len(parent)] == "[" or step.isdecimal()
+        if is_position and any(isinstance(field, list | tuple) for field in fields_at(document, parent)):
+            remedy = format_attribute(f"{parent}.{rest}" if rest else parent)
+            return f"{format_attribute(parent)} is an array, which has no positions; {remedy} tests all its elements"
+    return None
+
+
+def _json_text(name: str, document: Document) -> str | None:
+    if any(_decoded(item) is not None for item in items_of(fields_at(document, name))):
+        return f"{format_attribute(name)} is a string of JSON text, {_DECODE_FIRST}"
+    return None
+
+
+def _envelope(name: str, document: Document) -> str | None:
+    """Diagnose a name that the message inside an envelope of SNS or SQS has."""
+    for prefix in _ENVELOPES:
+        for holder in (f"{prefix}MessageAttributes", f"{prefix}messageAttributes"):
+            if fields_at(document, f"{holder}.{name}"):
+                return (
+                    f"the event is an SNS or SQS envelope, with {format_attribute(name)} in {holder}; flatten the "
+                    "message attributes to top-level fields with plain values before you publish the event"
+                )
+        for holder in (f"{prefix}Message", f"{prefix}body", f"{prefix}Body"):
+            for message in map(_decoded, fields_at(document, holder)):
+                if isinstance(message, dict) and (fields_at(message, name) or "MessageAttributes" in message):
+                    return f"the event is an envelope, and its {holder} is a string of JSON text, {_DECODE_FIRST}"
+    return None
+
+
+def _decoded(item: Any) -> Any:
+    """Return the object or array that a string holds, or None."""
+    if not isinstance(item, str) or not item.lstrip().startswith(("{", "[")):
+        return None
+    try:
+        return msgspec.json.decode(item)
+    except (msgspec.DecodeError, RecursionError):
+        return None
+
+
+def _line_break(leaf: Matches, event: Event) -> str | None:
+    texts = [value for value, _ in leaf_values(event, leaf.attribute) if isinstance(value, str) and "\n" in value]
+    if not texts or leaf_holds(leaf, event):
+        return None
+    if any(full_match(f"(?s){leaf.pattern}", text) for text in texts):
+        return "a line break stops the pattern, because . does not match one; start the pattern with (?s)"
+    if any(full_match(leaf.pattern, line) for text in texts for line in text.splitlines()):
+        return "the pattern matches one line, but must match the whole value with its line breaks; use (?s).* around it"
+    return None

@@ -1,0 +1,88 @@
+"""Finds the parts of a valid expression that probably do not mean what their author intended."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from tocsin.schemas.expression import Attribute, Derive, Expression, Glob, Matches
+
+MAX_WARNINGS: Final = 5
+
+_GLOB_ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
+_GLOB_SPECIAL: Final = "*?[]\\!^-"
+_DRIVE_AND_WILDCARD: Final = re.compile(r"[A-Za-z]:\\([*?])")
+_POSITION: Final = re.compile(r"\.\d{1,2}(?=\.|\Z)|\[(?:-?\d+|\*)?\]")
+"""A longer number is likelier a key, such as a status code or a year."""
+
+_CASE_FUNCTIONS: Final[dict[str, Callable[[str], str]]] = {"lower": str.lower, "words": str.lower, "upper": str.upper}
+_KEEP_CASE: Final = ("substring", "unaccent")
+_NOT_LITERAL: Final = re.compile(
+    r"\\[pPx]\{[^}]{0,40}\}|\\x..|\\[pP].|\\.|\[(?:\[:\w+:\]|\\.|[^]\\[])*+\]|\(\?P?<\w+>|\(\?[a-zA-Z-]+"
+)
+_IGNORES_CASE: Final = re.compile(r"\(\?[a-zA-Z]*i")
+
+
+def find_likely_mistakes(expression: Expression) -> list[str]:
+    """Return up to `MAX_WARNINGS` distinct messages, each with a remedy, from left to right."""
+    messages: dict[str, None] = {}
+    pending: list[Any] = [expression]
+    while pending and len(messages) < MAX_WARNINGS:
+        node = pending.pop()
+        if (attribute := getattr(node, "attribute", None)) is None:
+            pending += reversed(node.args) if hasattr(node, "args") else [node.arg]
+            continue
+        if hasattr(node, "where"):
+            pending.append(node.where)
+        for name in (attribute, getattr(node, "other", "")):
+            if not (isinstance(name, str) and name.isidentifier()) and name and (message := _position(name)):
+                messages[message] = None
+        if isinstance(node, Glob) and (message := _backslash(node.pattern)):
+            messages[message] = None
+        if isinstance(attribute, Derive) and (message := _wrong_case(node, attribute)):
+            messages[message] = None
+    return list(messages)[:MAX_WARNINGS]
+
+
+def _position(attribute: Attribute) -> str | None:
+    while isinstance(attribute, Derive):
+        attribute = attribute.of
+    if (found := _POSITION.search(attribute)) is None:
+        return None
+    return (
+        f"{found[0].lstrip('.')!r:.20} in the name {attribute!r:.80} is part of a field's name, not a position in an "
+        f"array; for any element of an array, write {_POSITION.sub('', attribute)!r:.80}"
+    )
+
+
+def _backslash(pattern: str) -> str | None:
+    needless = (found for found in _GLOB_ESCAPE.finditer(pattern) if found[1] not in _GLOB_SPECIAL)
+    if (found := next(needless, None) or _DRIVE_AND_WILDCARD.match(pattern)) is None:
+        return None
+    return (
+        f"in a glob pattern, the backslash before {found[1]!r} escapes that character and matches nothing itself; "
+        "to match a backslash, write \\\\"
+    )
+
+
+def _wrong_case(leaf: Any, attribute: Derive) -> str | None:
+    while attribute.function in _KEEP_CASE and isinstance(attribute.of, Derive):
+        attribute = attribute.of
+    if (change := _CASE_FUNCTIONS.get(attribute.function)) is None or getattr(leaf, "ignore_case", False):
+        return None
+    for text, literal in _literals(leaf):
+        if change(literal) != literal:
+            case = "upper" if change is str.upper else "lower"
+            return f"{attribute.function}() gives only {case} case, but {text!r:.60} is not; write it in {case} case"
+    return None
+
+
+def _literals(leaf: Any) -> Iterator[tuple[str, str]]:
+    """Yield each text that a leaf looks for, with those of its characters that must occur as they are."""
+    if isinstance(leaf, Glob | Matches):
+        if not _IGNORES_CASE.search(leaf.pattern):
+            yield leaf.pattern, _NOT_LITERAL.sub("", leaf.pattern)
+    else:
+        texts = (*getattr(leaf, "values", ()), getattr(leaf, "text", None))
+        yield from ((text, text) for text in texts if isinstance(text, str))
