@@ -44,9 +44,12 @@ def normalise(value: Any) -> Any:
     if kind in _NATIVE:
         return value
     if kind is dict:
-        if _NATIVE.issuperset(map(type, value.values())):
-            return value
-        return dict(zip(value, map(normalise, value.values()), strict=True))
+        result = value  # copied only if a member changes, because every event of a matcher comes this way
+        for name, member in value.items():
+            if type(member) not in _NATIVE and (converted := normalise(member)) is not member:
+                result = dict(value) if result is value else result
+                result[name] = converted
+        return result
     if kind is list:
         return value if _NATIVE.issuperset(map(type, value)) else list(map(normalise, value))
     if isinstance(value, Decimal) and value.is_finite():
