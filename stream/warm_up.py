@@ -220,7 +220,7 @@ def build_segment(index: str, ids: Sequence[bytes], values: Sequence[bytes], eng
     """Write a segment of these subscriptions, as a worker does."""
     task = indexer.IndexTask(index, "subscriptions", Decoding(), SpoolPlan(index, sys.maxsize), engine)
     answers = list(indexer.index_records(task, iter([_records(ids, values)])))
-    [row] = rows.values_of(answers, rows.SEGMENT)
+    [row] = rows.values_of(answers, rows.Kind.SEGMENT)
     segment = indexer.partition_decoder.decode(row).segment
     if segment is None:
         raise ValueError("all of the subscriptions were rejected")

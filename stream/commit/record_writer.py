@@ -15,6 +15,7 @@ from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.workers import rows
+from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.transaction_parts import Row
 
 ROWS_PER_POLL = 10_000
@@ -42,7 +43,7 @@ class RecordWriter:
     def write(self, part: Iterable[Row]) -> list[Row]:
         """Produce the rows that are records, in order, and return the others."""
         others: list[Row] = []
-        produce, topic, notification = self._producer.produce, self._notifications, rows.NOTIFICATION
+        produce, topic, notification = self._producer.produce, self._notifications, int(Kind.NOTIFICATION)
         limit, remaining = self._topics.record_bytes[topic], iter(part)
         while True:
             kind = None
@@ -74,17 +75,17 @@ class RecordWriter:
 
     def _write_row(self, kind: int, key: bytes | None, value: bytes) -> bool:
         """Produce a row if it is a record, and return whether it is."""
-        if kind == rows.NOTIFICATION:
+        if kind == Kind.NOTIFICATION:
             self._write_notification(key, value, [])
-        elif kind == rows.NOTIFICATION_WITH_HEADERS:
+        elif kind == Kind.NOTIFICATION_WITH_HEADERS:
             headers, value = rows.split_headers(value)
             self._write_notification(key, value, headers)
-        elif kind == rows.NOTIFICATION_WITH_TOPIC:
+        elif kind == Kind.NOTIFICATION_WITH_TOPIC:
             topic, headers, value = rows.split_topic(value)
             self._write_notification(key, value, headers, topic)
-        elif kind == rows.DEAD_LETTER:
+        elif kind == Kind.DEAD_LETTER:
             self._write_dead_letter(_letter_decoder.decode(value))
-        elif kind == rows.STATE:
+        elif kind == Kind.STATE:
             self.send(self._state, key, value or None, [], partition=0)
         else:
             return False

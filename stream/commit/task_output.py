@@ -32,7 +32,7 @@ from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import PART_OF_TIMEOUT, REQUEST_SECONDS
 from tocsin.stream.commit.record_writer import RecordWriter
 from tocsin.stream.commit.run_claim import task_id
-from tocsin.stream.commit.task_rows import OUTCOME, Batches, TaskInput, WorkerFunction, drain, is_error, peek_slot
+from tocsin.stream.commit.task_rows import Batches, TaskInput, WorkerFunction, drain, is_error, peek_slot
 from tocsin.stream.commit.transaction_errors import cause_of
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
@@ -40,7 +40,8 @@ from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.workers import rows
-from tocsin.stream.workers.transaction_parts import TOPIC, Row, rows_of
+from tocsin.stream.workers.rows import Kind
+from tocsin.stream.workers.transaction_parts import Row, rows_of
 
 HELD_BYTES = 8_000_000
 """Output that a task collects before it opens a transaction. Slow matching with little output then cannot time out."""
@@ -127,7 +128,7 @@ def commit_partition(plan: CommitPlan, function: WorkerFunction, batches: Batche
             output.close()
         drain(batches)
         yield from results
-        yield rows.struct_row(OUTCOME, output.outcome)
+        yield rows.struct_row(Kind.OUTCOME, output.outcome)
     drain(batches)
 
 
@@ -172,7 +173,7 @@ class PartitionOutput:
             self.outcome.error = error.code(), error.str(), self._age()
             _groups.clear()  # a consumer that has lost its broker repeatedly can stall permanently
             return [self._postpone(f"{error.str()} ({error.name()})")]
-        kept = [row for row in self._summary if row[0] not in (rows.COMMIT_BOUNDARY, TOPIC)]
+        kept = [row for row in self._summary if row[0] not in (Kind.COMMIT_BOUNDARY, Kind.TOPIC)]
         return [rows.record_batch(kind, [key], [value]) for kind, key, value in kept]
 
     def close(self) -> None:
@@ -209,7 +210,7 @@ class PartitionOutput:
         if self._opened is not None or sum(held.nbytes for held in self._held) > HELD_BYTES:
             self._write()
         due = self._rows >= job.max_matches_at_once or self._age() > PART_OF_TIMEOUT * job.transaction_timeout_ms / 1000
-        if due and batch.num_rows and batch.column(0)[-1].as_py() == rows.COMMIT_BOUNDARY:
+        if due and batch.num_rows and batch.column(0)[-1].as_py() == Kind.COMMIT_BOUNDARY:
             [offset] = _offsets_decoder.decode(batch.column(2)[-1].as_py()).values()
             if offset < end:  # otherwise only the summary follows
                 self._commit_part(offset)
@@ -244,7 +245,7 @@ class PartitionOutput:
         return 0.0 if self._opened is None else time.monotonic() - self._opened
 
     def _postpone(self, reason: str) -> pa.RecordBatch:
-        return rows.record_batch(rows.POSTPONED, [None], [f"{self._name} did not commit: {reason}".encode()])
+        return rows.record_batch(Kind.POSTPONED, [None], [f"{self._name} did not commit: {reason}".encode()])
 
     def _group(self, query: str) -> Consumer:
         name = group_of(self._plan.settings, query)

@@ -11,6 +11,7 @@ import pyarrow as pa
 
 from tocsin.stream.common.offsets import SourceTopics
 from tocsin.stream.workers import rows
+from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.shard_candidates import LAST
 
 Batches = Iterator[pa.RecordBatch]
@@ -18,11 +19,7 @@ WorkerFunction = Callable[[Batches], Batches]
 Finish = Callable[[WorkerFunction, Batches], Batches]
 """Runs the last function of a plan in a task, and decides what becomes of its output."""
 
-OUTCOME = 98
-"""The kind of row whose value is a `tocsin.stream.commit.task_output.Outcome` in MessagePack."""
-
-OVERFLOW = 97
-"""The kind of row that replaces the rest of an output that is too large to return to the driver."""
+OUTCOME, OVERFLOW = Kind.OUTCOME, Kind.OVERFLOW  # names of earlier releases
 
 FIRST = -1
 """The offset that sorts a shard's row before all events."""
@@ -64,7 +61,7 @@ def drain(batches: Batches) -> None:
 def is_error(batch: pa.RecordBatch) -> npt.NDArray[np.bool_]:
     """Return which rows postpone the micro-batch or stop the job."""
     kinds: npt.NDArray[np.int8] = batch.column("kind").to_numpy()
-    return np.isin(kinds, (rows.POSTPONED, rows.FAILED))
+    return np.isin(kinds, (Kind.POSTPONED, Kind.FAILED))
 
 
 def peek_slot(topics: SourceTopics, batches: Batches) -> tuple[int | None, Batches]:
@@ -88,7 +85,7 @@ def limit_output(limit: int, function: WorkerFunction, batches: Batches) -> Batc
         size += batch.nbytes
         if size > limit:
             drain(batches)
-            yield rows.record_batch(OVERFLOW, [None], [b""])
+            yield rows.record_batch(Kind.OVERFLOW, [None], [b""])
             return
         yield batch
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import cached_property, partial
+from functools import cached_property
 from time import perf_counter_ns
 from typing import TYPE_CHECKING
 
@@ -13,17 +13,16 @@ import msgspec
 from tocsin.index.segments.pins import pin_latest, unpin_before
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.checkpoint import batch_end_offsets, query_identity
-from tocsin.stream.commit.task_rows import Finish
-from tocsin.stream.common.offsets import Offsets, SourceTopics, distance
+from tocsin.stream.commit.output import CommitResult
+from tocsin.stream.common.offsets import Offsets, distance
 from tocsin.stream.counts.recorder import MatchRecorder
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import QueryBatches
-from tocsin.stream.queries.shard_pass import match_shards
+from tocsin.stream.queries.match_passes import MatchPasses
 from tocsin.stream.queries.task_commits import Rows, TaskCommits
-from tocsin.stream.queries.worker_pass import map_partitions, pass_through_workers
 from tocsin.stream.state.barrier import Barrier
-from tocsin.stream.workers import matcher, rows, spool
-from tocsin.stream.workers.topic_dispatch import match_by_topic
+from tocsin.stream.workers import matcher, rows
+from tocsin.stream.workers.rows import Kind
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
@@ -49,28 +48,32 @@ class EventBatches(QueryBatches):
     barrier: Barrier = field(default_factory=Barrier)
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
-        """Match and commit one micro-batch; safe to run again."""
+        """Match and commit one micro-batch; safe to run again. The numbers are the steps of ``docs/delivery.md``."""
         started = perf_counter_ns()
+        # 1 and 2. Spark has fixed the end offsets. An earlier run may have committed them.
         end = batch_end_offsets(self.checkpoint, batch, self.task.topic)
         if self.output.covers(end):
             return
+        events = distance(self.output.committed, end)
+
+        # 3. Wait for the index, and pin its latest version.
         version = self._pinned_version(batch)
         failpoints.reach("events.pinned")
         waited = perf_counter_ns()
-        events = distance(self.output.committed, end)
-        match = partial(self._match, frame, batch, end, version)
-        if self.tasks is None:
-            results = match(None, None)
-            committed = self.output.commit(results, end)
-        else:
-            results, committed = self.tasks.run(match, end)
+
+        # 4 and 5. Match, and commit on the driver or in the tasks.
+        task = msgspec.structs.replace(self.task, version=version, committed=self.output.committed)
+        results, committed = self._match_and_commit(MatchPasses(self, frame, batch, end, task))
         done = perf_counter_ns()
-        matched = done - round(1e9 * committed.seconds)
+
+        # 6. Release the earlier pins.
+        unpin_before(self.task.index, self._owner, batch)
+
         if self.size is not None:
             self.size.observe(events, (done - waited) / 1e9)
         if self.counts is not None:
-            self.counts.record(rows.values_of(results, rows.MATCH_COUNTS))
-        unpin_before(self.task.index, self._owner, batch)
+            self.counts.record(rows.values_of(results, Kind.MATCH_COUNTS))
+        matched = done - round(1e9 * committed.seconds)
         self.metrics.matched(
             rows.total_counts(results),
             end,
@@ -81,24 +84,15 @@ class EventBatches(QueryBatches):
             commit_ns=perf_counter_ns() - matched,
         )
 
-    def _match(
-        self,
-        frame: DataFrame,
-        batch: int,
-        end: Offsets,
-        version: int,
-        finish: Finish | None,
-        observe: Callable[[Rows], None] | None,
-    ) -> Rows:
-        task = msgspec.structs.replace(self.task, version=version, committed=self.output.committed)
-        return pass_through_workers(
-            frame,
-            lambda: self.reread.frame(frame.sparkSession, batch, end),
-            lambda frame: _plan(frame, task, end, finish),
-            self.progress,
-            self.say,
-            observe,
-        )
+    def _match_and_commit(self, passes: MatchPasses) -> tuple[Rows, CommitResult]:
+        """Return rows that include the micro-batch's summary, and the result of its commit."""
+        tasks, end = self.tasks, passes.end
+        limit = None if tasks is None else tasks.driver_limit(end)
+        if tasks is None or limit is not None:
+            results = passes.last(limit)
+            if tasks is None or tasks.is_within_limit(results, end):
+                return results, self.output.commit(results, end)
+        return tasks.commit(passes, end)
 
     def _pinned_version(self, batch: int) -> int:
         indexed_version = self.progress.wait_for(self.subscriptions_end(), self.causality_timeout)
@@ -112,14 +106,3 @@ class EventBatches(QueryBatches):
     def _owner(self) -> str:
         """The pins' owner is the checkpoint's id, not the job's name: a new checkpoint restarts the batch numbers."""
         return query_identity(self.checkpoint)
-
-
-def _plan(frame: DataFrame, task: matcher.MatchTask, end: Offsets, finish: Finish | None) -> DataFrame:
-    """Build the plan for one pass, after deleting the previous pass's spool files."""
-    if finish is None:  # otherwise nothing is spooled
-        spool.clear(task.spool.folder)
-    several = len(SourceTopics.of(task.topic).names) > 1
-    if task.shards > 1:
-        return match_shards(frame, task, len(end), sorted(end) if several else None, finish)
-    function = partial(match_by_topic if several else matcher.match_batches, task)
-    return map_partitions(frame, function if finish is None else partial(finish, function))

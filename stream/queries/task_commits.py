@@ -16,12 +16,14 @@ from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import ATTEMPTS, CommitResult, TransactionalOutput
 from tocsin.stream.commit.run_claim import RunClaim, task_id
 from tocsin.stream.commit.task_output import CommitPlan, Outcome, commit_partition
-from tocsin.stream.commit.task_rows import OUTCOME, OVERFLOW, Finish, is_error, limit_output
+from tocsin.stream.commit.task_rows import Finish, is_error, limit_output
 from tocsin.stream.commit.transaction_errors import FENCED, transaction_error
 from tocsin.stream.common.offsets import Offsets, SourceTopics, distance
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.queries.match_passes import MatchPasses
 from tocsin.stream.workers import rows
+from tocsin.stream.workers.rows import Kind
 
 SMALL_BYTES = 4_000_000
 """The driver writes this much output in about the time that a task needs to start its producer."""
@@ -47,6 +49,7 @@ _outcome_decoder = msgspec.msgpack.Decoder(Outcome)
 class _Progress:
     """What the passes of one micro-batch have committed. ``failures`` counts by slot, since its last commit."""
 
+    events: int
     summaries: Rows = field(default_factory=list)
     outcomes: list[Outcome] = field(default_factory=list)
     failures: Counter[int] = field(default_factory=Counter)
@@ -77,46 +80,68 @@ class TaskCommits:
         self._inline_bytes = min(inline_bytes, 2 * SMALL_BYTES) if settings.job.commit == "auto" else 0
         self._event_bytes = INITIAL_EVENT_BYTES
 
-    def run(self, match: Match, end: Offsets) -> tuple[Rows, CommitResult]:
-        """Match and commit a micro-batch; return rows that include its summary, and the result of the commit.
+    def driver_limit(self, end: Offsets) -> Finish | None:
+        """Return the limit on each task's output if the driver should try to commit this micro-batch, or None."""
+        expected = self._events(end) * self._event_bytes
+        return partial(limit_output, self._inline_bytes) if expected < self._inline_bytes / 2 else None
+
+    def is_within_limit(self, results: Rows, end: Offsets) -> bool:
+        """Return whether a pass with the `driver_limit` has returned all its output, and learn from its size."""
+        if rows.values_of(results, Kind.OVERFLOW):
+            return False
+        self._event_bytes = sum(batch.nbytes for batch in results) / self._events(end)
+        return True
+
+    def commit(self, passes: MatchPasses, end: Offsets) -> tuple[Rows, CommitResult]:
+        """Let the tasks match and commit a micro-batch; return their summaries, and the result of their commits.
 
         Raises
         ------
         TocsinError
             Another job has taken over, or a partition's transaction failed repeatedly.
         """
-        events = max(1, distance(self._output.committed, end))
-        if events * self._event_bytes < self._inline_bytes / 2:
-            results = match(partial(limit_output, self._inline_bytes), None)
-            if not rows.values_of(results, OVERFLOW):
-                self._event_bytes = sum(batch.nbytes for batch in results) / events
-                return results, self._output.commit(results, end)
-        progress = self._commit_in_tasks(match, end)
-        self._event_bytes = sum(outcome.size for outcome in progress.outcomes) / events
+        progress = _Progress(self._events(end))
+        with self._output.delegated():
+            for results in passes.each(self._committing(progress, end)):
+                self._settle(progress, results)
+        return self._complete(progress, end)
+
+    def run(self, match: Match, end: Offsets) -> tuple[Rows, CommitResult]:
+        """Choose who commits, and match through a callback. Earlier releases offered this; the job does not use it."""
+        if (limit := self.driver_limit(end)) is not None and self.is_within_limit(results := match(limit, None), end):
+            return results, self._output.commit(results, end)
+        progress = _Progress(self._events(end))
+        with self._output.delegated():
+            match(self._committing(progress, end), partial(self._settle, progress))
+        return self._complete(progress, end)
+
+    def _events(self, end: Offsets) -> int:
+        return max(1, distance(self._output.committed, end))
+
+    def _committing(self, progress: _Progress, end: Offsets) -> Finish:
+        # Each pass serializes the plan again, with the offsets and head starts that `_settle` has changed in place.
+        output, token = self._output, self._claim.token
+        plan = CommitPlan(
+            self._settings, output.topics, self._group, token, output.committed, end, progress.head_starts
+        )
+        return partial(commit_partition, plan)
+
+    def _complete(self, progress: _Progress, end: Offsets) -> tuple[Rows, CommitResult]:
+        if self._output.covers(end):
+            failpoints.reach("events.committed")
+            self._output.keep_alive()  # under load the supervisor may never find the producer free
+        else:  # the tasks have succeeded, so they left only transaction markers and aborted records
+            self._output.commit([], end)
+        self._event_bytes = sum(outcome.size for outcome in progress.outcomes) / progress.events
         letters = sum((Counter(outcome.letters) for outcome in progress.outcomes), Counter[tuple[str, str]]())
         seconds = max((outcome.seconds for outcome in progress.outcomes), default=0.0)
         return progress.summaries, CommitResult(seconds, letters)
-
-    def _commit_in_tasks(self, match: Match, end: Offsets) -> _Progress:
-        output, progress = self._output, _Progress()
-        # Each pass serializes the plan again, with the offsets and head starts that `_settle` has changed in place.
-        plan = CommitPlan(
-            self._settings, output.topics, self._group, self._claim.token, output.committed, end, progress.head_starts
-        )
-        with output.delegated():
-            match(partial(commit_partition, plan), partial(self._settle, progress))
-        if output.covers(end):
-            failpoints.reach("events.committed")
-            output.keep_alive()  # under load the supervisor may never find the producer free
-        else:  # the tasks have succeeded, so they left only transaction markers and aborted records
-            output.commit([], end)
-        return progress
 
     def _settle(self, progress: _Progress, results: Sequence[pa.RecordBatch]) -> None:
         """Record what a pass has committed, and prepare the next pass of the partitions that failed."""
         progress.summaries += [batch.filter(~is_error(batch)) for batch in results]
         progress.head_starts.clear()
-        for outcome in map(_outcome_decoder.decode, rows.values_of(results, OUTCOME)):
+        for outcome in map(_outcome_decoder.decode, rows.values_of(results, Kind.OUTCOME)):
             progress.outcomes.append(outcome)
             if outcome.offset > self._output.committed.get(outcome.slot, 0):
                 self._output.committed[outcome.slot] = outcome.offset

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
@@ -13,6 +13,7 @@ from tocsin.stream.commit.task_rows import WorkerFunction
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.queries import reread
 from tocsin.stream.workers import rows
+from tocsin.stream.workers.rows import Kind
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
@@ -20,24 +21,25 @@ if TYPE_CHECKING:
 FIRST_PAUSE_SECONDS = 0.5
 LONGEST_PAUSE_SECONDS = 10.0
 
+Rows = list[pa.RecordBatch]
+
 
 def map_partitions(frame: DataFrame, function: WorkerFunction) -> DataFrame:
     """Build a one-stage plan that maps each partition to rows of `tocsin.stream.workers.rows`."""
     return frame.mapInArrow(function, rows.SPARK_SCHEMA)
 
 
-def pass_through_workers(
+def run_passes(
     frame: DataFrame,
     again: Callable[[], DataFrame],
     plan: Callable[[DataFrame], DataFrame],
     progress: IndexProgress,
     say: LogFunction,
-    observe: Callable[[list[pa.RecordBatch]], None] | None = None,
-) -> list[pa.RecordBatch]:
-    """Run a micro-batch on the workers and return their rows (see `tocsin.stream.workers.rows`).
+) -> Iterator[Rows]:
+    """Run a micro-batch on the workers and yield the rows of each pass (see `tocsin.stream.workers.rows`).
 
-    If a task postpones the micro-batch, all output is discarded and the pass is retried, with exponential backoff from
-    0.5 to 10 seconds. This time does not count towards the causality timeout.
+    If a task postpones the micro-batch, another pass follows, with exponential backoff from 0.5 to 10 seconds. This
+    time does not count towards the causality timeout. Only the rows of the last pass are complete.
 
     Parameters
     ----------
@@ -51,8 +53,6 @@ def pass_through_workers(
         Provides the interruptible backoff.
     say
         Logs each retry.
-    observe
-        Called with the rows of every pass, including those that are discarded.
 
     Raises
     ------
@@ -64,20 +64,34 @@ def pass_through_workers(
     pause = FIRST_PAUSE_SECONDS
     while True:
         try:
-            results: list[pa.RecordBatch] = plan(frame).toArrow().to_batches()
+            results: Rows = plan(frame).toArrow().to_batches()
         except Exception as error:  # Py4J's and PySpark's errors have no common base class
             if reread.OVERFLOW not in str(error):
                 raise
             say("a record's timestamp is not in milliseconds and overflows in Spark; rereading its micro-batch")
             frame = again()
             continue
-        if observe is not None:
-            observe(results)
-        for failure in rows.values_of(results, rows.FAILED):
+        yield results
+        for failure in rows.values_of(results, Kind.FAILED):
             raise TocsinError(failure.decode())
-        reasons = rows.values_of(results, rows.POSTPONED)
+        reasons = rows.values_of(results, Kind.POSTPONED)
         if not reasons:
-            return results
+            return
         say(f"retrying a micro-batch in {pause:g} s: {reasons[0].decode()}")
         progress.pause(pause)
         pause = min(2 * pause, LONGEST_PAUSE_SECONDS)
+
+
+def pass_through_workers(
+    frame: DataFrame,
+    again: Callable[[], DataFrame],
+    plan: Callable[[DataFrame], DataFrame],
+    progress: IndexProgress,
+    say: LogFunction,
+    observe: Callable[[Rows], None] | None = None,
+) -> Rows:
+    """Return the rows of the last of `run_passes`, after showing those of each pass to ``observe``."""
+    for results in run_passes(frame, again, plan, progress, say):
+        if observe is not None:
+            observe(results)
+    return results

@@ -9,8 +9,8 @@ import msgspec
 
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.state.store import POSITION_KEY, Position
-from tocsin.stream.workers import rows
 from tocsin.stream.workers.entries import Entry, encode_entry
+from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.transaction_parts import Row
 
 TRANSACTION_BYTES = 32 * 2**20
@@ -53,11 +53,11 @@ class Changelog:
     def put_position(self, position: Position) -> None:
         """Write the position, after all entries that it covers."""
         if self._enabled:
-            self._append(rows.STATE, POSITION_KEY, msgspec.msgpack.encode(position))
+            self._append(Kind.STATE, POSITION_KEY, msgspec.msgpack.encode(position))
 
     def put_dead_letter(self, letter: bytes) -> None:
         """Write a dead letter, given in MessagePack."""
-        self._append(rows.DEAD_LETTER, b"", letter)
+        self._append(Kind.DEAD_LETTER, b"", letter)
 
     def flush(self) -> Counter[tuple[str, str]]:
         """Commit the buffered records. Return the dead letters since the last flush, counted by topic and reason."""
@@ -68,7 +68,7 @@ class Changelog:
     def _put_if_it_fits(self, id_: bytes, value: bytes) -> None:
         """Leave out an id that is itself too long for a record. Only the local copy then knows it."""
         if len(id_) + len(value) <= self._output.state_record_bytes:
-            self._append(rows.STATE, id_, value)
+            self._append(Kind.STATE, id_, value)
 
     def _append(self, kind: int, key: bytes, value: bytes) -> None:
         self._rows.append((kind, key, value))

@@ -18,8 +18,9 @@ import pyarrow as pa
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import IDS_AT_ONCE, StateStore
-from tocsin.stream.workers import indexer, rows, spool
+from tocsin.stream.workers import indexer, spool
 from tocsin.stream.workers.entries import Entry, decode_entry, merge
+from tocsin.stream.workers.rows import Kind
 
 _letter_decoder = msgspec.msgpack.Decoder(DeadLetter)
 
@@ -70,14 +71,14 @@ class Resolver:
         for batch in spool.expand(iter(results)):
             changes: list[tuple[bytes, Entry]] = []
             for kind, key, value in zip(*(column.to_pylist() for column in batch.columns), strict=True):
-                if kind == rows.CHANGE:
+                if kind == Kind.CHANGE:
                     changes.append((key, decode_entry(value)))
                     continue
                 self._merge(changes)  # they belong to the task of the most recent segment row
                 changes = []
-                if kind == rows.SEGMENT:
+                if kind == Kind.SEGMENT:
                     self._result.parts.append(indexer.partition_decoder.decode(value))
-                elif kind == rows.REREAD_DEAD_LETTER:
+                elif kind == Kind.REREAD_DEAD_LETTER:
                     self._report_if_new(key, value)
             self._merge(changes)
         return self._decide()

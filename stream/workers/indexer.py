@@ -28,6 +28,7 @@ from tocsin.stream.workers import pieces, rows, spool
 from tocsin.stream.workers.decoding import Decoding, subscription_decoder
 from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, encode_entry, merge, supersedes, write_entry
 from tocsin.stream.workers.record_headers import BatchHeaders
+from tocsin.stream.workers.rows import Kind
 
 
 class IndexTask(msgspec.Struct, frozen=True):
@@ -142,10 +143,10 @@ class _Changes:
             values.append(encode_entry(msgspec.structs.replace(entry, record=record)))
             size += len(keys[-1]) + len(values[-1])
             if size >= pieces.BYTES_AT_ONCE:
-                yield rows.record_batch(rows.CHANGE, keys, values)
+                yield rows.record_batch(Kind.CHANGE, keys, values)
                 keys, values, size = [], [], 0
         if keys:
-            yield rows.record_batch(rows.CHANGE, keys, values)
+            yield rows.record_batch(Kind.CHANGE, keys, values)
 
 
 def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -154,9 +155,9 @@ def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.Re
     if not changes.counts.records:
         return
     for part in write_shards(task, changes.partition, changes.latest):
-        yield rows.struct_row(rows.SEGMENT, msgspec.structs.replace(part, atomic=changes.atomic))
+        yield rows.struct_row(Kind.SEGMENT, msgspec.structs.replace(part, atomic=changes.atomic))
     yield from spool.spill(task.spool, changes.as_rows())
-    yield rows.struct_row(rows.COUNTS, changes.counts)
+    yield rows.struct_row(Kind.COUNTS, changes.counts)
 
 
 def _ids_by_shard(ids: Iterable[str], shards: int) -> list[list[str]]:
@@ -207,4 +208,4 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> It
         yield rows.dead_letter_rows(letters)
     if reread:
         values = [msgspec.msgpack.encode(letter) for letter in reread]
-        yield rows.record_batch(rows.REREAD_DEAD_LETTER, [letter.key for letter in reread], values)
+        yield rows.record_batch(Kind.REREAD_DEAD_LETTER, [letter.key for letter in reread], values)

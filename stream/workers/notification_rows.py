@@ -16,6 +16,7 @@ from tocsin.stream.workers import rows
 from tocsin.stream.workers.encoding import column_format, schema_prefix
 from tocsin.stream.workers.match_task import MatchTask
 from tocsin.stream.workers.pieces import pieces
+from tocsin.stream.workers.rows import Kind
 
 _PAIR, _TRIPLE, _EMPTY_LIST, _BYTES = b"\x92", b"\x93", b"\x90", 0xC6
 """MessagePack's markers for short arrays, and for bytes with a 32-bit length."""
@@ -101,10 +102,10 @@ def _leading(
     copied: Column = _EMPTY_LIST if headers is None else Lookup(headers, event)
     if topics != [""]:
         names = ByteRows.of([_TRIPLE + msgspec.msgpack.encode(name) for name in topics])
-        return rows.NOTIFICATION_WITH_TOPIC, [Lookup(names, topic), copied, _bytes_markers(sizes), *prefixes]
+        return Kind.NOTIFICATION_WITH_TOPIC, [Lookup(names, topic), copied, _bytes_markers(sizes), *prefixes]
     if headers is not None:
-        return rows.NOTIFICATION_WITH_HEADERS, [_PAIR, copied, _bytes_markers(sizes), *prefixes]
-    return rows.NOTIFICATION, prefixes
+        return Kind.NOTIFICATION_WITH_HEADERS, [_PAIR, copied, _bytes_markers(sizes), *prefixes]
+    return Kind.NOTIFICATION, prefixes
 
 
 def _bytes_markers(sizes: Int64s) -> ByteRows:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from enum import IntEnum
 from typing import Any
 
 import msgspec
@@ -17,44 +18,53 @@ from tocsin.schemas.records import DeadLetter
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.counts.tally import MatchTally
 
-NOTIFICATION = 0
-"""key and value of a notification record."""
-DEAD_LETTER = 1
-"""value: a `DeadLetter` in MessagePack."""
-SPOOL = 2
-"""value: the path of an Arrow IPC file whose rows replace this row."""
-SEGMENT = 3
-"""value: an `IndexedPartition` in MessagePack."""
-COUNTS = 4
-"""value: a `Counts` in MessagePack."""
-POSTPONED = 5
-"""value: why the task cannot run now. The driver discards the micro-batch's other rows and retries it later."""
-FAILED = 6
-"""value: an error message. The driver stops the job with it."""
 
-PUBLISHED = 7
-"""value: the timestamps of the task's events, as the pairs of `timestamp_counts` in MessagePack."""
+class Kind(IntEnum):
+    """Every kind of row. The merge of shards relies on their order: dead letters, then heads, then matches."""
 
-COMMIT_BOUNDARY = 8
-"""A commit boundary. value: next offsets in MessagePack; exactly the task's events below them precede this row."""
+    NOTIFICATION = 0
+    """key and value of a notification record."""
+    DEAD_LETTER = 1
+    """value: a `DeadLetter` in MessagePack."""
+    SPOOL = 2
+    """value: the path of an Arrow IPC file whose rows replace this row."""
+    SEGMENT = 3
+    """value: an `IndexedPartition` in MessagePack."""
+    COUNTS = 4
+    """value: a `Counts` in MessagePack."""
+    POSTPONED = 5
+    """value: why the task cannot run now. The driver discards the micro-batch's other rows and retries it later."""
+    FAILED = 6
+    """value: an error message. The driver stops the job with it."""
+    PUBLISHED = 7
+    """value: the timestamps of the task's events, as the pairs of `timestamp_counts` in MessagePack."""
+    COMMIT_BOUNDARY = 8
+    """value: next offsets in MessagePack; exactly the task's events below them precede this row."""
+    CHANGE = 9
+    """key: a subscription id. value: the `Entry` of its records in one task. They follow the task's `SEGMENT` rows."""
+    REREAD_DEAD_LETTER = 10
+    """key: a subscription id. value: a `DeadLetter` in MessagePack, for a record below the committed offsets."""
+    STATE = 11
+    """key and value of a record of the state topic; an empty value is a tombstone."""
+    NOTIFICATION_WITH_HEADERS = 12
+    """key: that of a notification record; value: its headers and its value, see `split_headers`."""
+    NOTIFICATION_WITH_TOPIC = 20
+    """key: that of a notification record; value: its topic, headers and value, see `split_topic`."""
+    MATCH_COUNTS = 21
+    """value: the task's matches by subscription, from `MatchTally.take_encoded`."""
+    OVERFLOW = 97
+    """Replaces the rest of an output that is too large to return to the driver."""
+    OUTCOME = 98
+    """value: what a task has committed, as a `tocsin.stream.commit.task_output.Outcome` in MessagePack."""
+    TOPIC = 99
+    """Precedes a task's rows if the query reads several topics. key: its topic; value: all topics."""
+    HEAD = 100
+    """From a shard. key: an event's key; value: its `EventHead` in MessagePack. Every shard with a match writes one."""
+    CANDIDATE = 101
+    """From a shard. score, key, value, topic: a match's fixed-point score, id, labels and topic."""
 
-CHANGE = 9
-"""key: a subscription id. value: the `Entry` of its records in one task. They follow the task's `SEGMENT` rows."""
 
-REREAD_DEAD_LETTER = 10
-"""key: a subscription id. value: a `DeadLetter` in MessagePack, for a record below the committed offsets."""
-
-STATE = 11
-"""key and value of a record of the state topic; an empty value is a tombstone."""
-
-NOTIFICATION_WITH_HEADERS = 12
-"""key: that of a notification record; value: its headers and its value, see `split_headers`."""
-
-NOTIFICATION_WITH_TOPIC = 20
-"""key: that of a notification record; value: its topic, headers and value, see `split_topic`."""
-
-MATCH_COUNTS = 21
-"""value: the task's matches by subscription, from `MatchTally.take_encoded`."""
+globals().update(Kind.__members__)  # earlier releases had these names in the module
 
 MAX_TIMESTAMPS = 256
 """Maximum number of (timestamp, count) pairs per task. Beyond that, neighbouring timestamps are merged."""
@@ -105,12 +115,12 @@ def split_topic(value: bytes) -> tuple[str, list[tuple[str, Any]], bytes]:
 def dead_letter_rows(letters: Sequence[DeadLetter]) -> pa.RecordBatch:
     """Return dead letters as rows."""
     encode = msgspec.msgpack.encode
-    return record_batch(DEAD_LETTER, [None] * len(letters), [encode(letter) for letter in letters])
+    return record_batch(Kind.DEAD_LETTER, [None] * len(letters), [encode(letter) for letter in letters])
 
 
 def boundary_row(offsets: Offsets) -> pa.RecordBatch:
     """Return a commit boundary row for the given next offsets."""
-    return record_batch(COMMIT_BOUNDARY, [None], [msgspec.msgpack.encode(offsets)])
+    return record_batch(Kind.COMMIT_BOUNDARY, [None], [msgspec.msgpack.encode(offsets)])
 
 
 def struct_row(kind: int, struct: msgspec.Struct) -> pa.RecordBatch:
@@ -125,21 +135,23 @@ def error_rows(error: TocsinError, unread: Iterable[pa.RecordBatch]) -> Iterator
     """
     for _ in unread:
         pass
-    kind = POSTPONED if isinstance(error, RegistryUnavailable) else FAILED
+    kind = Kind.POSTPONED if isinstance(error, RegistryUnavailable) else Kind.FAILED
     yield record_batch(kind, [None], [str(error).encode()])
 
 
 def summary(counts: Counts, milliseconds: Sequence[npt.NDArray[np.int64]]) -> Iterator[pa.RecordBatch]:
     """Yield a task's final rows: its counts and the timestamps of its events."""
-    yield struct_row(COUNTS, counts)
+    yield struct_row(Kind.COUNTS, counts)
     if milliseconds:
-        yield record_batch(PUBLISHED, [None], [msgspec.msgpack.encode(timestamp_counts(np.concatenate(milliseconds)))])
+        yield record_batch(
+            Kind.PUBLISHED, [None], [msgspec.msgpack.encode(timestamp_counts(np.concatenate(milliseconds)))]
+        )
 
 
 def tally_rows(tally: MatchTally) -> Iterator[pa.RecordBatch]:
     """Yield the row of a task's matches by subscription, unless it had none."""
     if (encoded := tally.take_encoded()) is not None:
-        yield record_batch(MATCH_COUNTS, [None], [encoded])
+        yield record_batch(Kind.MATCH_COUNTS, [None], [encoded])
 
 
 def timestamp_counts(milliseconds: npt.NDArray[np.int64]) -> list[tuple[int, int]]:
@@ -156,13 +168,13 @@ def timestamp_counts(milliseconds: npt.NDArray[np.int64]) -> list[tuple[int, int
 
 def all_timestamp_counts(batches: Sequence[pa.RecordBatch]) -> list[tuple[int, int]]:
     """Return the (timestamp, count) pairs of all `PUBLISHED` rows."""
-    return [pair for value in values_of(batches, PUBLISHED) for pair in _moments_decoder.decode(value)]
+    return [pair for value in values_of(batches, Kind.PUBLISHED) for pair in _moments_decoder.decode(value)]
 
 
 def total_counts(batches: Sequence[pa.RecordBatch]) -> Counts:
     """Return the sum of all `COUNTS` rows."""
     total = Counts()
-    for value in values_of(batches, COUNTS):
+    for value in values_of(batches, Kind.COUNTS):
         total.add(_counts_decoder.decode(value))
     return total
 

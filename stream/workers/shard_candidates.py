@@ -24,11 +24,9 @@ from tocsin.stream.workers import rows
 from tocsin.stream.workers.matcher import MatchedBlock, MatchRun, MatchTask, run_batches
 from tocsin.stream.workers.notifications import event_columns, matching_events
 from tocsin.stream.workers.pieces import pieces
+from tocsin.stream.workers.rows import Kind
 
-HEAD = 100
-"""key: the event's key; value: a `EventHead` in MessagePack. Every shard with a match for the event writes one."""
-CANDIDATE = 101
-"""score, key, value, topic: a match's fixed-point score, id, labels and topic. Lower kinds are defined in `rows`."""
+HEAD, CANDIDATE = Kind.HEAD, Kind.CANDIDATE  # names of earlier releases
 
 LAST = 2**63 - 1
 """The offset of rows that belong to no event, which sorts them last."""
@@ -122,11 +120,11 @@ def _matches(task: MatchTask, matched: MatchedBlock) -> Iterator[pa.RecordBatch]
     optional = [[None] * len(events) if column is None else column for column in (columns.bodies, columns.headers)]
     heads = map(EventHead, matched.block.top[events].tolist(), columns.references, *optional)
     values = list(map(msgspec.msgpack.encode, heads))
-    yield _to_shuffle_rows(rows.record_batch(HEAD, columns.keys, values), partition, offset)
+    yield _to_shuffle_rows(rows.record_batch(Kind.HEAD, columns.keys, values), partition, offset)
     for start, stop in pieces(matched.snapshot.text_bytes(matched.found)):
         part, owner = matched.found.part(start, stop), event[start:stop]
         ids, labels, topics = matched.snapshot.fields(part)
-        batch = rows.record_batch(CANDIDATE, to_arrow(ids), to_arrow(labels))
+        batch = rows.record_batch(Kind.CANDIDATE, to_arrow(ids), to_arrow(labels))
         yield _to_shuffle_rows(batch, partition[owner], offset[owner], part.score, topics)
 
 

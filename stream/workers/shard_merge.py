@@ -21,7 +21,8 @@ from tocsin.stream.encoding.columns import EventColumns, MatchColumns
 from tocsin.stream.workers import rows, spool
 from tocsin.stream.workers.matcher import BOUNDARIES_PER_LIMIT, MatchTask
 from tocsin.stream.workers.notification_rows import notification_rows
-from tocsin.stream.workers.shard_candidates import CANDIDATE, HEAD, LAST, EventHead
+from tocsin.stream.workers.rows import Kind
+from tocsin.stream.workers.shard_candidates import LAST, EventHead
 
 _head_decoder = msgspec.msgpack.Decoder(EventHead)
 
@@ -49,7 +50,7 @@ def merge_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterato
         yield from rows.error_rows(error, batches)
         return
     yield from merge.eventless
-    yield rows.struct_row(rows.COUNTS, merge.counts)
+    yield rows.struct_row(Kind.COUNTS, merge.counts)
     yield from rows.tally_rows(merge.tally)
 
 
@@ -104,11 +105,11 @@ class ShardMerger:
         """
         if self._rejected:
             return
-        if kind == CANDIDATE:
+        if kind == Kind.CANDIDATE:
             self._add_matches(run)
-        elif kind == HEAD:  # all shards' heads of an event are the same
+        elif kind == Kind.HEAD:  # all shards' heads of an event are the same
             self._key, self._head = run["key"][0].as_py(), _head_decoder.decode(run["value"][0].as_py())
-        elif kind == rows.DEAD_LETTER:
+        elif kind == Kind.DEAD_LETTER:
             self._rejected = True
             self.counts.dead_letters += 1
             self._letters.append(rows.record_batch(kind, run["key"][:1], run["value"][:1]))

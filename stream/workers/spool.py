@@ -11,6 +11,7 @@ import pyarrow as pa
 
 from tocsin.index.storage import transfer_files
 from tocsin.stream.workers import rows
+from tocsin.stream.workers.rows import Kind
 
 OPTIONS = pa.ipc.IpcWriteOptions(compression="lz4")
 """The notifications of one event are nearly identical, so they compress well."""
@@ -53,13 +54,13 @@ def spill(plan: SpoolPlan, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.Rec
         writer.write_batch(first)
         for batch in batches:
             writer.write_batch(batch)
-    yield rows.record_batch(rows.SPOOL, [None], [file.encode()])
+    yield rows.record_batch(Kind.SPOOL, [None], [file.encode()])
 
 
 def expand(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
     """Yield the rows in order, replacing each spool row with the contents of its file."""
     for batch in batches:
-        if rows.values_of([batch], rows.SPOOL):
+        if rows.values_of([batch], Kind.SPOOL):
             yield from _expand_batch(batch)
         else:
             yield batch
@@ -68,7 +69,7 @@ def expand(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
 def _expand_batch(batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
     start = 0
     for i, kind in enumerate(batch.column(0).to_pylist()):
-        if kind == rows.SPOOL:
+        if kind == Kind.SPOOL:
             yield batch.slice(start, i - start)
             start = i + 1
             file = batch.column(2)[i].as_py().decode()

@@ -11,19 +11,21 @@ import pyarrow as pa
 
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.workers import rows, spool
+from tocsin.stream.workers.rows import Kind
 
 Row = tuple[int, bytes | None, bytes]
 """kind, key and value of a row of `tocsin.stream.workers.rows`."""
 
-TOPIC = 99
-"""The kind of row that precedes a task's rows if the query reads several topics. key: its topic; value: all topics."""
+TOPIC = Kind.TOPIC  # a name of earlier releases
+
+_BOUNDARY = int(Kind.COMMIT_BOUNDARY)  # compared with every row, which is faster without the enum
 
 _offsets_decoder = msgspec.msgpack.Decoder(Offsets)
 
 
 def topic_row(topics: SourceTopics, topic: str) -> pa.RecordBatch:
     """Return the row that assigns the commit boundaries after it to partitions of ``topic``."""
-    return rows.record_batch(TOPIC, [topic.encode()], [str(topics).encode()])
+    return rows.record_batch(Kind.TOPIC, [topic.encode()], [str(topics).encode()])
 
 
 def rows_of(batch: pa.RecordBatch) -> Iterator[Row]:
@@ -35,7 +37,7 @@ def rows_of(batch: pa.RecordBatch) -> Iterator[Row]:
 class TransactionParts:
     """Iterates over the rows one part at a time, repeating a part until it is accepted.
 
-    A part ends at the first commit boundary (`rows.COMMIT_BOUNDARY`) after its row or time limit. This bounds the size
+    A part ends at the first commit boundary (`Kind.COMMIT_BOUNDARY`) after its row or time limit. This bounds the size
     of a transaction and keeps all rows of an event in the same one.
 
     Parameters
@@ -74,7 +76,7 @@ class TransactionParts:
         self.offsets, self._last = {}, False  # an earlier attempt may have reached the end
         for row in self._rest:
             self._taken += 1
-            if row[0] != rows.COMMIT_BOUNDARY:
+            if row[0] != _BOUNDARY:
                 yield row
                 continue
             self.offsets |= _offsets_decoder.decode(row[2])
@@ -91,12 +93,12 @@ class TransactionParts:
 
 def _rows(batches: Sequence[pa.RecordBatch]) -> Iterator[Row]:
     """Yield the rows, with the offsets of commit boundaries keyed by slot."""
-    topic, topics = "", None
+    topic, topics, topic_kind = "", None, int(Kind.TOPIC)
     for batch in spool.expand(iter(batches)):
         for row in rows_of(batch):
-            if row[0] == TOPIC:
+            if row[0] == topic_kind:
                 topic, topics = (row[1] or b"").decode(), SourceTopics.of(row[2].decode())
-            elif topics is not None and row[0] == rows.COMMIT_BOUNDARY:
+            elif topics is not None and row[0] == _BOUNDARY:
                 yield row[0], None, msgspec.msgpack.encode(topics.join({topic: _offsets_decoder.decode(row[2])}))
             else:
                 yield row

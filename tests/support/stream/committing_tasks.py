@@ -24,6 +24,8 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.queries import worker_pass
+from tocsin.stream.queries.event_query import EventBatches
+from tocsin.stream.queries.match_passes import MatchPasses
 from tocsin.stream.queries.task_commits import TaskCommits
 from tocsin.stream.startup.preparation import Preparation
 from tocsin.stream.workers import rows
@@ -104,8 +106,20 @@ class Run:
         self.end = END
 
     def batch(self, slots=END):
+        run = self
+
+        class Passes(MatchPasses):
+            def _plan(self, finish, frame):
+                return run._plan(finish, slots, frame)
+
+        query = EventBatches(
+            None, None, self.output, IndexProgress(0, {}), None, self.log.append, None, None, 0.0, self.commits
+        )
+        return query._match_and_commit(Passes(query, None, 0, self.end, None))
+
+    def batch_through_callback(self):
         def match(finish, observe):
-            plan = partial(self._plan, finish, slots)
+            plan = partial(self._plan, finish, END)
             return worker_pass.pass_through_workers(None, None, plan, IndexProgress(0, {}), self.log.append, observe)
 
         return self.commits.run(match, self.end)
