@@ -201,3 +201,12 @@ def test_a_pickled_view_keeps_its_version_and_still_follows_its_directory(tmp_pa
     assert twin.match({"a": 2})
     with pytest.raises(TocsinError, match="read-only"):
         twin.remove("s")
+
+
+def test_a_copy_has_its_own_alert_state():
+    original = Matcher()
+    original.add("s", "a = 1", alert={"cooldown": "1h"})
+    fresh = copy.copy(original)
+    assert original.notify([{"a": 1}]) != [[]]
+    assert through_pickle(original).notify([{"a": 1}]) == [[]]
+    assert fresh.notify([{"a": 1}]) != [[]]
