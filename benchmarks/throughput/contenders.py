@@ -1,9 +1,11 @@
 """Runs each contender in its own process.
 
-A contender reads a workload's folder: ``events`` (one JSON object per line), and ``filters`` or ``rules``. It then
-answers each command on its standard input with one line of JSON:
+A contender reads a workload's folder: ``events`` (one JSON object per line), and ``subscriptions`` or ``rules``. It
+then answers each command on its standard input with one line of JSON:
 
 * ``answers``: an object whose ``matches`` lists the numbers of each event's matching rules;
+* ``load``: the thread's CPU nanoseconds that it took to parse and index the rules;
+* ``threads SIZE COUNT``, for Tocsin: the throughput of two threads that share a matcher, relative to that of one;
 * ``STAGE SIZE COUNT``: the thread's CPU nanoseconds to take the first COUNT events, SIZE at a time, up to a `Stage`.
 """
 
@@ -17,7 +19,7 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 import msgspec
 import psutil
@@ -31,8 +33,8 @@ HERE = Path(__file__).parent
 JVM_OPTIONS = ("--add-modules=jdk.incubator.vector", "-XX:+UseParallelGC", "-Xms3g", "-Xmx3g", "-XX:+AlwaysPreTouch")
 """Lucene uses the Vector API if it is enabled. With a growing heap, page faults would count as matching time."""
 
-Stage = Literal["matches", "notifications", "call"]
-"""Record bytes to matches; record bytes to notification bytes; or a library call for one event."""
+Stage = Literal["matches", "notifications", "many", "call"]
+"""A worker's path from record bytes to matches or to notification bytes; a library call for many events or for one."""
 
 
 class Answers(msgspec.Struct):
@@ -57,6 +59,14 @@ class Contender:
         """Return its CPU microseconds per event."""
         return int(self._ask(f"{stage} {size} {count}")) / count / 1e3
 
+    def load_seconds(self) -> float:
+        """Return the CPU time that it took to load the rules."""
+        return int(self._ask("load")) / 1e9
+
+    def thread_speed_up(self, size: int, count: int) -> float:
+        """Return how many times as many events two threads match as one, by the clock."""
+        return float(self._ask(f"threads {size} {count}"))
+
     def megabytes(self) -> float:
         """Return its resident memory."""
         return float(psutil.Process(self._process.pid).memory_info().rss / 1e6)
@@ -75,23 +85,42 @@ class Contender:
 def write_workload(workload: Workload, folder: Path) -> None:
     """Write the files that the contenders read."""
     (folder / "events").write_bytes(b"\n".join(map(msgspec.json.encode, workload.events)))
+    (folder / "subscriptions").write_bytes(b"\n".join(map(msgspec.json.encode, workload.bodies())))
     (folder / "filters").write_text("\n".join(workload.filters))
     (folder / "rules").write_text("\n".join(workload.rules))
 
 
-def start_tocsin(name: str, folder: Path, release: Path | None = None) -> AbstractContextManager[Contender]:
-    """Index the workload and start the present code, or the checkout of a release."""
+def start_tocsin(
+    name: str, folder: Path, release: Path | None = None, extra: Mapping[str, Any] | None = None
+) -> AbstractContextManager[Contender]:
+    """Index the workload and an extra subscription, and start the present code or the checkout of a release."""
     environment = os.environ | ({} if release is None else {"PYTHONPATH": str(release)})
     script = [sys.executable, "-P", "-W", "ignore::DeprecationWarning", str(HERE / "tocsin_contender.py")]
     places = [str(folder), str(folder / f"index-{name}")]
+    build = [*script, "build", *places]
     # Building has its own process, so that it does not count towards the contender's memory.
-    if subprocess.run([*script, "build", *places], env=environment, check=False).returncode:
+    if subprocess.run([*build, msgspec.json.encode(extra).decode()], env=environment, check=False).returncode:
         raise TocsinError(f"{name} could not index the workload; its error is above")
     return _running(name, [*script, "serve", *places], environment)
 
 
 def start_peer(name: Peer, folder: Path) -> AbstractContextManager[Contender]:
-    """Start another library. Maven downloads it on the first run."""
+    """Start another library. Maven or Cargo downloads it on the first run."""
+    command = _rust_command(name) if name in ("quamina-rs", "RSigma") else _java_command(name)
+    return _running(name, [*command, name, str(folder)], os.environ)
+
+
+def _rust_command(name: Peer) -> list[str]:
+    if shutil.which("cargo") is None:
+        raise TocsinError(f"{name} is built with Cargo; install Rust, or pass --no-peers")
+    target, manifest = ROOT / "build" / "peers", HERE / "peers" / "rust" / "Cargo.toml"
+    cargo = ["cargo", "build", "--release", "--locked", "--manifest-path", str(manifest), "--target-dir", str(target)]
+    if subprocess.run(cargo, check=False).returncode:
+        raise TocsinError(f"Cargo could not build {name}; its error is above, and --no-peers leaves it out")
+    return [str(target / "release" / "peer-contender")]
+
+
+def _java_command(name: Peer) -> list[str]:
     java = str(java_executable())
     modules = subprocess.run([java, "--list-modules"], capture_output=True, text=True, check=False).stdout
     compiler = re.search(r"jdk\.compiler@(\d+)", modules)
@@ -105,9 +134,7 @@ def start_peer(name: Peer, folder: Path) -> AbstractContextManager[Contender]:
         maven = ["mvn", "-q", "-f", str(pom), "dependency:build-classpath", f"-Dmdep.outputFile={class_path}"]
         if subprocess.run(maven, check=False).returncode:
             raise TocsinError(f"Maven could not download {name}; check the network, or pass --no-peers")
-    source = HERE / "peers" / "PeerContender.java"
-    command = [java, *JVM_OPTIONS, "-cp", class_path.read_text(), str(source)]
-    return _running(name, [*command, name, str(folder)], os.environ)
+    return [java, *JVM_OPTIONS, "-cp", class_path.read_text(), str(HERE / "peers" / "PeerContender.java")]
 
 
 @contextmanager

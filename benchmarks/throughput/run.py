@@ -1,10 +1,10 @@
-"""Measure a worker's path from record bytes to notification bytes, beside other libraries and an earlier release.
+"""Measure `tocsin.Matcher`, and a worker's path from bytes to notifications, beside other libraries and a release.
 
 The contenders get the same events and equivalent rules, and their answers are compared. After a warm-up they take
 turns for the same number of rounds, and the median round counts. Times are the CPU time of the matching thread, which
 leaves out the JVM's compiler and garbage collector threads.
 
-Command: ``python -m benchmarks.throughput [WORKLOAD ...] [--rounds 7]``
+Command: ``python -m benchmarks.throughput [WORKLOAD ...] [--rounds 7] [--release COMMIT]``
 """
 
 from __future__ import annotations
@@ -39,11 +39,13 @@ class Case(NamedTuple):
 
 
 CASES = {
+    "many": Case("many", 2048, 4096),
+    "small_many": Case("many", 32, 512),
+    "single": Case("call", 1, 128),
     "matches": Case("matches", 2048, 4096),
     "notifications": Case("notifications", 2048, 4096),
     "small_matches": Case("matches", 32, 512),
     "small_notifications": Case("notifications", 32, 512),
-    "single": Case("call", 1, 128),
 }
 """A task gets blocks of 2,048 events from a backlog, and about 32 at 1,000 events/s on two partitions."""
 
@@ -52,7 +54,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     """Run the benchmark, print its tables and store the figures in ``benchmarks/results``."""
     options = _parse_options(argv)
     require_folder(RESULTS)
-    release = None if options.no_release else check_out(BASELINE)
+    release = None if options.no_release else check_out(options.release)
     file = RESULTS / "throughput.json"
     for name in options.workloads or WORKLOADS:
         print(f"{name}: indexing", flush=True)
@@ -68,20 +70,23 @@ def _measure(name: str, workload: Workload, release: Path | None, options: argpa
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="tocsin-bench-")))
         write_workload(workload, folder)
         contenders = [stack.enter_context(start_tocsin(PRESENT, folder))]
-        if release is not None:
-            contenders.append(stack.enter_context(start_tocsin(BASELINE, folder, release)))
-        if workload.peer is not None and not options.no_peers:
-            contenders.append(stack.enter_context(start_peer(workload.peer, folder)))
+        for label, extra in workload.extras.items():
+            contenders.append(stack.enter_context(start_tocsin(f"{PRESENT} + {label}", folder, extra=extra)))
+        # The first release cannot import rules, and lacks operators of the detection rules.
+        if release is not None and (options.release != BASELINE or (workload.filters and name != "detection")):
+            contenders.append(stack.enter_context(start_tocsin(options.release, folder, release)))
+        if not options.no_peers:
+            contenders += [stack.enter_context(start_peer(peer, folder)) for peer in workload.peers]
         events = len(workload.events)
         cases = {
             (contender, label): case._replace(events=min(case.events, events))
             for label, case in CASES.items()
             for contender in contenders
-            if contender.name != workload.peer or case.stage != "notifications"
+            if contender.name not in workload.peers or case.stage in ("many", "call")
         }
         print(f"{name}: warming up", flush=True)
         for (contender, _), case in cases.items():
-            _warm_up(contender, case, options.warm_up * (1 if contender.name == workload.peer else 0.1))
+            _warm_up(contender, case, options.warm_up * (1 if contender.name in workload.peers else 0.1))
         times: dict[tuple[Contender, str], list[float]] = {key: [] for key in cases}
         for round_ in range(1, options.rounds + 1):
             print(f"{name}: round {round_} of {options.rounds}", flush=True)
@@ -89,10 +94,13 @@ def _measure(name: str, workload: Workload, release: Path | None, options: argpa
                 times[contender, label].append(contender.time(*case))
         memory = [contender.megabytes() for contender in contenders]  # before the answers add to it
         answers = [contender.answers() for contender in contenders]
+        loads = [contender.load_seconds() for contender in contenders]
+        _, size, count = cases[contenders[0], "many"]
+        speed_up = statistics.median(contenders[0].thread_speed_up(size, count) for _ in range(options.rounds))
     return [
         Row(
             workload=name,
-            subscriptions=len(workload.filters),
+            subscriptions=len(workload.filters or workload.rules),
             events=events,
             contender=contender.name,
             matches=sum(map(len, found.matches)),
@@ -100,8 +108,10 @@ def _measure(name: str, workload: Workload, release: Path | None, options: argpa
             microseconds={label: statistics.median(times[one, label]) for one, label in times if one is contender},
             megabytes=megabytes,
             processor=processor(),
+            load_seconds=load,
+            thread_speed_up=speed_up if contender is contenders[0] else None,
         )
-        for contender, found, megabytes in zip(contenders, answers, memory, strict=True)
+        for contender, found, megabytes, load in zip(contenders, answers, memory, loads, strict=True)
     ]
 
 
@@ -127,10 +137,11 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--rounds", type=command.count, default=7)
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for the number of subscriptions")
     parser.add_argument(
-        "--warm-up", type=command.amount_or_none, default=4.0, help="seconds per case for a JVM; Tocsin gets a tenth"
+        "--warm-up", type=command.amount_or_none, default=4.0, help="seconds per case for a peer; Tocsin gets a tenth"
     )
-    parser.add_argument("--no-peers", action="store_true", help="leave out event-ruler and Lucene Monitor")
-    parser.add_argument("--no-release", action="store_true", help=f"leave out the release {BASELINE}")
+    parser.add_argument("--no-peers", action="store_true", help="leave out the other libraries")
+    parser.add_argument("--no-release", action="store_true", help="leave out the release")
+    parser.add_argument("--release", default=BASELINE, metavar="COMMIT", help=f"the release (default: {BASELINE})")
     options = parser.parse_args(argv)
     for name in set(options.workloads) - set(WORKLOADS):
         parser.error(f"there is no workload {name!r}; choose from {', '.join(WORKLOADS)}")

@@ -1,7 +1,8 @@
 """Tocsin as a contender; `benchmarks.throughput.contenders` describes the protocol.
 
-The same script runs the present code and the release, so it uses only the names that the release has. The present code
-keeps those as aliases. Arguments: ``build | serve``, the workload's folder, and the index directory.
+The same script runs the present code and any release, so it uses the names that the first release has. The present code
+keeps those as aliases. Arguments: ``build | serve``, the workload's folder, the index directory, and for ``build`` an
+extra subscription or ``null``.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import json
 import sys
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -19,11 +21,27 @@ import pyarrow as pa
 
 matcher, rows, spool = (import_module(f"stream.{name}") for name in ("matcher", "rows", "spool"))
 codec = import_module("schemas.json_codec")
-IS_RELEASE = not matcher.__name__.startswith("tocsin.")
+HAS_API = matcher.__name__.startswith("tocsin.")
+"""The first release has no ``tocsin.Matcher``, and cannot import rules."""
 
 
-def build(folder: Path, index: str) -> None:
-    """Index the workload's filters in one segment, as version 1. A subscription's id is its line number."""
+def build(folder: Path, index: str, extra: object) -> int:
+    """Index the workload in one segment, as version 1, and return the CPU nanoseconds. An id is a line number."""
+    if not HAS_API:
+        return _build_without_api(folder, index)
+    bodies = [*map(json.loads, (folder / "subscriptions").read_bytes().splitlines()), *filter(None, [extra])]
+    import_module("tocsin.index.jit.compilation").await_kernels("block")  # never measure the oracle
+    for some in (bodies[:100], bodies):  # the first round loads the kernels
+        loaded, started = import_module("tocsin").Matcher(), time.thread_time_ns()
+        loaded.add_many((f"{number:07}", body) for number, body in enumerate(some))
+        loaded.match({})
+    nanoseconds = time.thread_time_ns() - started
+    loaded.save(index)
+    return nanoseconds
+
+
+def _build_without_api(folder: Path, index: str) -> int:
+    started = time.thread_time_ns()
     writer = import_module("index.writer")
     subscriptions = [
         codec.decode_subscription(f"{number:07}", json.dumps({"filter": text}).encode())
@@ -31,6 +49,7 @@ def build(folder: Path, index: str) -> None:
     ]
     segment = writer.write_segment(index, import_module("index.engines").engine_named("block"), subscriptions)
     writer.IndexWriter(index).publish([segment], [], {})
+    return time.thread_time_ns() - started
 
 
 class MatchOnly(matcher.Run):  # type: ignore[misc, name-defined]
@@ -59,7 +78,7 @@ class Worker:
         decoding = import_module("stream.decoding").Decoding()
         no_spool = spool.SpoolPlan(f"{index}/spool", 1 << 40)
         self._task = matcher.MatchTask(index, 1, "events", decoding, 0, "match", False, no_spool)
-        self._match_one = self._single_event_call(index)
+        self._match_one, self._match_many = _library_calls(index)
 
     def answers(self) -> dict[str, Any]:
         """Return each event's matching rules, and a digest of all notifications."""
@@ -81,6 +100,9 @@ class Worker:
             if stage == "call":
                 self._match_one(self.events[start])
                 continue
+            if stage == "many":
+                self._match_many(self.events[start : min(start + size, count)])
+                continue
             batches = iter([self._batch.slice(start, min(size, count - start))])
             if stage == "matches":
                 output = matcher.answer_batches(MatchOnly(self._task), batches)
@@ -89,24 +111,42 @@ class Worker:
             for _ in output:
                 pass
 
-    @staticmethod
-    def _single_event_call(index: str) -> Callable[[bytes], object]:
-        """Return ``tocsin.Matcher.match``. The release has no such class, so it matches a block of one event."""
-        if not IS_RELEASE:
-            import_module("tocsin.index.jit.compilation").await_kernels("block")  # never measure the oracle
-            return import_module("tocsin").Matcher.open(index).match  # type: ignore[no-any-return]
-        snapshot = matcher.index_reader(index, "block").at(1, None)
-        to_block = import_module("index.event_block").EventBlock.from_events
-        return lambda value: snapshot.ids(snapshot.match(to_block([codec.decode_event(value)])))
+    def thread_speed_up(self, size: int, count: int) -> float:
+        """Return how many times as fast two threads do a number of runs as one thread, by the clock."""
+        seconds = []
+        for threads in (1, 2):
+            with ThreadPoolExecutor(threads) as pool:
+                started = time.perf_counter()
+                list(pool.map(lambda _: self.run("many", size, count), range(8)))
+                seconds.append(time.perf_counter() - started)
+        return seconds[0] / seconds[1]
 
 
-def serve(worker: Worker) -> None:
+def _library_calls(index: str) -> tuple[Callable[[bytes], object], Callable[[list[bytes]], object]]:
+    """Return ``match`` and ``match_many`` of a ``tocsin.Matcher``, or their nearest equivalents."""
+    if HAS_API:
+        opened = import_module("tocsin").Matcher.open(index)
+        return opened.match, opened.match_many
+    snapshot = matcher.index_reader(index, "block").at(1, None)
+    to_block = import_module("index.event_block").EventBlock.from_events
+
+    def match_many(values: list[bytes]) -> object:
+        return snapshot.ids(snapshot.match(to_block([codec.decode_event(value) for value in values])))
+
+    return lambda value: match_many([value]), match_many
+
+
+def serve(worker: Worker, load_nanoseconds: int) -> None:
     """Answer the commands on standard input."""
     for line in sys.stdin:
         command, *numbers = line.split()
         reply: object
         if command == "answers":
             reply = worker.answers()
+        elif command == "load":
+            reply = load_nanoseconds
+        elif command == "threads":
+            reply = worker.thread_speed_up(*map(int, numbers))
         else:
             started = time.thread_time_ns()
             worker.run(command, *map(int, numbers))
@@ -115,7 +155,8 @@ def serve(worker: Worker) -> None:
 
 
 if __name__ == "__main__":
+    load_file = Path(f"{sys.argv[3]}.load")
     if sys.argv[1] == "build":
-        build(Path(sys.argv[2]), sys.argv[3])
+        load_file.write_text(str(build(Path(sys.argv[2]), sys.argv[3], json.loads(sys.argv[4]))))
     else:
-        serve(Worker(Path(sys.argv[2]), sys.argv[3]))
+        serve(Worker(Path(sys.argv[2]), sys.argv[3]), int(load_file.read_text()))

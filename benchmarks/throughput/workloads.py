@@ -1,4 +1,4 @@
-"""The workloads: real events, and seeded rules written both as Tocsin filters and for another library."""
+"""The workloads: events, and seeded rules for Tocsin and for other libraries."""
 
 from __future__ import annotations
 
@@ -7,30 +7,61 @@ import random
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import partial, reduce
 from typing import Any, Literal, NamedTuple
 
 from benchmarks.throughput import datasets
+from benchmarks.throughput.detection import EVENTS, DetectionModel
 from tocsin.stream.demo.flights import flight_events
 
 SEED = 1
 STOP_WORDS = 200
 """The number of most frequent words that no rule uses."""
 
-Peer = Literal["event-ruler", "Lucene Monitor"]
+Peer = Literal["event-ruler", "quamina-rs", "Lucene Monitor", "RSigma"]
+
+IDLE_SUBSCRIPTIONS: dict[str, dict[str, Any]] = {
+    "any": {"filter": "action = 'zzz' and any pull_request.labels where (name = 'bug' and default = true)"},
+    "null": {"filter": "action = 'zzz' and repository.homepage is explicit null"},
+    "object": {"filter": "action = 'zzz' and repository.license is object"},
+    "geo": {"filter": "action = 'zzz' and sender.place within 5 km of (52.5, 13.4)"},
+    "star": {"filter": "action = 'zzz' and * = 'octocat'"},
+    "words": {"filter": "action = 'zzz' and repository.url has 'octocat'"},
+    "regex": {"filter": "action = 'zzz' and repository.url matches '.*[0-9]+'"},
+    "anything-but": {"event_pattern": {"action": ["zzz"], "sender": {"login": [{"anything-but": "octocat"}]}}},
+    "exists": {"event_pattern": {"action": ["zzz"], "sender": {"login": [{"exists": True}]}}},
+    "same-object": {"event_pattern": {"action": ["zzz"], "sender": {"login": ["octocat"], "type": ["User"]}}},
+}
+"""Subscriptions with an expensive predicate, for which no webhook is a candidate."""
 
 
 class Workload(NamedTuple):
-    """Distinct events, and rules that mean the same as ``filters`` to the library ``peer``.
+    """Distinct events, and subscriptions.
 
-    ``exact`` is false if the answers depend on word boundaries, on which the contenders differ slightly.
+    Attributes
+    ----------
+    filters
+        The subscriptions as filters. They are empty if only importing ``rules`` gives them.
+    peers, rules
+        Other libraries, and the same subscriptions in their language. Tocsin imports the rules of event-ruler.
+    exact
+        False if the answers depend on word boundaries, on which the contenders differ slightly.
+    extras
+        Subscriptions that never match. Tocsin runs once more with each of them added.
     """
 
     events: Sequence[Mapping[str, Any]]
     filters: list[str]
-    peer: Peer | None = None
+    peers: Sequence[Peer] = ()
     rules: Sequence[str] = ()
     exact: bool = True
+    extras: Mapping[str, Mapping[str, Any]] = {}
+
+    def bodies(self) -> list[dict[str, Any]]:
+        """Return the subscription records."""
+        if "event-ruler" in self.peers:
+            return [{"event_pattern": json.loads(rule)} for rule in self.rules]
+        return [{"filter": text} for text in self.filters]
 
 
 class Condition(NamedTuple):
@@ -59,8 +90,16 @@ def _starts_with(field: str, prefix: str) -> Condition:
 
 def _conjunctions(events: Sequence[Mapping[str, Any]], rules: Sequence[Sequence[Condition]]) -> Workload:
     filters = [" and ".join(condition.text for condition in rule) for rule in rules]
-    patterns = [json.dumps({condition.field: [condition.alternative] for condition in rule}) for rule in rules]
-    return Workload(events, filters, "event-ruler", patterns)
+    return Workload(events, filters, ["event-ruler"], list(map(_pattern, rules)))
+
+
+def _pattern(rule: Sequence[Condition]) -> str:
+    """Return an event pattern, nested like the events."""
+    pattern: dict[str, Any] = {}
+    for condition in rule:
+        *parents, name = condition.field.split(".")
+        reduce(lambda fields, parent: fields.setdefault(parent, {}), parents, pattern)[name] = [condition.alternative]
+    return json.dumps(pattern)
 
 
 def webhooks(count: int, rng: random.Random) -> Workload:
@@ -77,7 +116,17 @@ def webhooks(count: int, rng: random.Random) -> Workload:
                 long = isinstance(value, str) and len(value) > 30
                 rule.append(_starts_with(name, value[:30]) if long else _equals(name, value))
         rules.append(rule)
-    return _conjunctions(events, rules)
+    return Workload(events, [], ["event-ruler", "quamina-rs"], list(map(_pattern, rules)))
+
+
+def one_subscriber(count: int, rng: random.Random) -> Workload:
+    """The webhooks with plain filters on one field each, to which one of `IDLE_SUBSCRIPTIONS` is added."""
+    events = datasets.webhooks()
+    filters = [
+        f"{_equals('action', event['action']).text} and {_equals(*rng.choice(list(_fields(event)))).text}"
+        for event in rng.choices([event for event in events if "action" in event], k=count)
+    ]
+    return Workload(events, filters, extras=IDLE_SUBSCRIPTIONS)
 
 
 def _fields(event: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
@@ -105,6 +154,30 @@ def selective_flights(count: int, rng: random.Random) -> Workload:
     return _conjunctions(rng.sample(flights, 4096), rules)
 
 
+def flight_patterns(count: int, rng: random.Random) -> Workload:
+    """Event patterns for a flight number or an aircraft, with more conditions; a quarter use ``anything-but``."""
+    flights = [flight for flight in flight_events(50_000) if flight.get("plane", {}).get("tail")]
+    rules = []
+    for flight in rng.choices(flights, k=count):
+        tail, other = flight["plane"]["tail"], rng.choice(("origin", "dest", "weekday"))
+        rule = [rng.choice((_equals("flight", flight["flight"]), _equals("plane.tail", tail)))]
+        rule.append(_equals(other, flight[other]) if rng.random() < 0.7 else _starts_with("date", flight["date"][:9]))
+        if rng.random() < 0.25:
+            rule.append(Condition("carrier", "", {"anything-but": [rng.choice(flights)["carrier"]]}))
+        rules.append([*rule, _above("dep_delay", rng.randrange(0, 120, 5))] if rng.random() < 0.5 else rule)
+    return Workload(rng.sample(flights, 4096), [], ["event-ruler"], list(map(_pattern, rules)))
+
+
+def detection(count: int, rng: random.Random) -> Workload:
+    """Generated detection rules and log events; see `benchmarks.throughput.detection`."""
+    model = DetectionModel(rng)
+    rules = [model.rule() for _ in range(count)]
+    sigma = [rule.to_sigma(number) for number, rule in enumerate(rules)]
+    return Workload(
+        [model.event(rules) for _ in range(EVENTS)], [rule.to_filter() for rule in rules], ["RSigma"], sigma
+    )
+
+
 def broad_flights(count: int, rng: random.Random) -> Workload:
     """Alerts for an origin and a minimum distance, so that every event matches about a tenth of them."""
     flights = list(flight_events(50_000))
@@ -122,7 +195,7 @@ def news(count: int, rng: random.Random) -> Workload:
     queries = [rng.sample(rng.choice(words), rng.choice((2, 3, 3))) for _ in range(count)]
     filters = [f"text has all ({', '.join(map(repr, query))})" for query in queries]
     events = [{"text": article["text"]} for article in rng.sample(articles, 2048)]
-    return Workload(events, filters, "Lucene Monitor", [" ".join(query) for query in queries], exact=False)
+    return Workload(events, filters, ["Lucene Monitor"], [" ".join(query) for query in queries], exact=False)
 
 
 def patterns(template: str, count: int, rng: random.Random) -> Workload:
@@ -146,6 +219,10 @@ def _content_words(texts: Sequence[str], case: Callable[[str], str]) -> list[lis
 
 WORKLOADS: dict[str, tuple[Callable[[int, random.Random], Workload], int]] = {
     "webhooks": (webhooks, 72),
+    "one-subscriber": (one_subscriber, 72),
+    "patterns-5k": (flight_patterns, 5_000),
+    "patterns-100k": (flight_patterns, 100_000),
+    "detection": (detection, 3_000),
     "flights-5k": (selective_flights, 5_000),
     "flights-100k": (selective_flights, 100_000),
     "news": (news, 100_000),
@@ -153,7 +230,10 @@ WORKLOADS: dict[str, tuple[Callable[[int, random.Random], Workload], int]] = {
     "regexes": (partial(patterns, "title matches '.*{}[^.]*{}s?.*'"), 100_000),
     "fan-out": (broad_flights, 30_000),
 }
-"""Each workload's generator and its number of subscriptions."""
+"""Each workload's generator and its number of subscriptions.
+
+quamina-rs runs only on the webhooks, because it panics when more than 255 rules share a value.
+"""
 
 
 def make_workload(name: str, scale: float = 1.0) -> Workload:

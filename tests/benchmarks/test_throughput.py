@@ -1,15 +1,21 @@
 """The throughput benchmark runs the worker's path and rejects wrong answers."""
 
 import json
+import random
+from collections import Counter
+from itertools import chain
 
 import pytest
 
 from benchmarks.throughput import run
 from benchmarks.throughput.contenders import Answers
+from benchmarks.throughput.detection import DetectionModel
 from benchmarks.throughput.workloads import make_workload
 from tocsin.index.reference import oracle
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.records import Event
 
 pytestmark = pytest.mark.exhaustive
 
@@ -25,6 +31,16 @@ def test_the_present_code_is_timed_and_finds_the_oracles_number_of_matches(tmp_p
     assert row["matches"] == sum(oracle.matches(tree, event) for tree in trees for event in events) > 0
     assert row["microseconds"].keys() == run.CASES.keys()
     assert "| `fan-out` |" in capsys.readouterr().out
+
+
+def test_the_detection_rules_have_the_stated_shape_and_their_examples_pass():
+    model = DetectionModel(random.Random(1))
+    tests = [test for rule in (model.rule() for _ in range(3000)) for test in chain(*rule.selections, rule.exclusions)]
+    wanted = {"contains": 24_000, "endswith": 8_000, "startswith": 1_000, "list": 10_000, "glob": 200, "re": 170}
+    assert Counter(test.kind for test in tests for _ in test.values) == pytest.approx(wanted, rel=0.2)
+    assert len({test.field for test in tests}) > 300
+    for test in tests[:500]:
+        assert oracle.matches(parse_filter(test.to_filter()), Event({test.field: (test.example,)})), test
 
 
 def test_only_a_workload_of_words_may_have_a_few_different_matches():

@@ -94,12 +94,18 @@ public class PeerContender {
         List<byte[]> events = Files.readAllLines(folder.resolve("events")).stream()
                 .map(line -> line.getBytes(StandardCharsets.UTF_8))
                 .toList();
-        Library library = arguments[0].equals("event-ruler") ? new EventRuler(rules) : new LuceneMonitor(rules);
         var clock = ManagementFactory.getThreadMXBean();
+        long beforeLoad = clock.getCurrentThreadCpuTime();
+        Library library = arguments[0].equals("event-ruler") ? new EventRuler(rules) : new LuceneMonitor(rules);
+        long load = clock.getCurrentThreadCpuTime() - beforeLoad;
         var commands = new BufferedReader(new InputStreamReader(System.in));
         for (String line = commands.readLine(); line != null; line = commands.readLine()) {
             if (line.equals("answers")) {
                 System.out.println(JSON.writeValueAsString(Map.of("matches", library.match(events))));
+                continue;
+            }
+            if (line.equals("load")) {
+                System.out.println(load);
                 continue;
             }
             String[] words = line.split(" ");
