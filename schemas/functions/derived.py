@@ -22,6 +22,7 @@ from tocsin.schemas.functions.instants import (
     format_instant,
     from_epoch,
     parse_instant,
+    parse_period_start,
     to_datetime,
     zone_names,
 )
@@ -31,7 +32,7 @@ from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number, Value
 
 Args = tuple[Value, ...]
 
-CALENDAR_PARTS: Final = ("year", "month", "day", "hour", "minute", "second", "weekday")
+CALENDAR_PARTS: Final = ("year", "month", "day", "hour", "minute", "second", "weekday", "week")
 """The functions that extract a part of a time."""
 
 
@@ -175,7 +176,11 @@ def _zone(args: Args) -> tzinfo | None:
 
 
 def _calendar(name: str) -> Function:
-    read: Callable[[datetime], int] = datetime.isoweekday if name == "weekday" else attrgetter(name)
+    iso: dict[str, Callable[[datetime], int]] = {
+        "weekday": datetime.isoweekday,
+        "week": lambda time: time.isocalendar().week,
+    }
+    read = iso.get(name, attrgetter(name))
 
     def apply(value: Value, args: Args) -> tuple[Value, ...]:
         zone = _zone(args)
@@ -188,6 +193,10 @@ def _calendar(name: str) -> Function:
 
 def _to_time(value: Value, args: Args) -> tuple[Value, ...]:
     return _formatted(parse_instant(str(value), _zone(args) or UTC))
+
+
+def _period_start(value: Value, args: Args) -> tuple[Value, ...]:
+    return _formatted(parse_period_start(str(value)))
 
 
 def _epoch(name: str, unit: int) -> Function:
@@ -233,6 +242,7 @@ PUBLIC_FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
         "words": Function(str, "words(attribute)", _no_args, lambda text, args: texts.tokens(str(text), "words")),
         **{part: _calendar(part) for part in CALENDAR_PARTS},
         "to_time": Function(str, "to_time(attribute[, zone])", _optional_zone, _to_time),
+        "period_start": Function(str, "period_start(attribute)", _no_args, _period_start),
         "from_epoch_seconds": _epoch("from_epoch_seconds", 1_000_000),
         "from_epoch_millis": _epoch("from_epoch_millis", 1_000),
         "to_number": Function(object, "to_number(attribute)", _no_args, lambda value, args: _present(to_number(value))),

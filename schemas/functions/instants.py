@@ -25,6 +25,8 @@ _BASIC = re.compile(
 )
 """The form without separators. It needs a time of day, because eight digits alone are more often a code."""
 
+_PERIOD = re.compile(rf"(\d{{4}})(?:(-\d\d)(?:(-\d\d[Tt ]\d\d)({_OFFSET})?)?)?", re.ASCII)
+
 _DAY = 86_400
 _EPOCH_DAY = EPOCH.toordinal()
 
@@ -62,6 +64,14 @@ def parse_instant(text: str, zone: tzinfo | None = None) -> int | None:
     assert shift is not None
     seconds += (local.toordinal() - _EPOCH_DAY - shift.days) * _DAY + hours * 3600 + minutes * 60 - shift.seconds
     return seconds * 1_000_000 + (int(fraction[:6].ljust(6, "0")) if fraction else 0)
+
+
+def parse_period_start(text: str) -> int | None:
+    """Like `parse_instant` in UTC, but also accept a year, a month or an hour, such as ``2015-01``."""
+    found = _PERIOD.fullmatch(text)
+    if found is not None:
+        text = f"{found[1]}{found[2] or '-01'}{found[3] or '-01T00'}:00{found[4] or ''}"
+    return parse_instant(text, UTC)
 
 
 @lru_cache(1024)
