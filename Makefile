@@ -13,6 +13,8 @@
 #   make fuzz           fuzz the decoders for MINUTES=10
 #   make fuzz-matching  fuzz the engine against the oracle for MINUTES=10
 #   make event-ruler    compare 10,000 imported EventBridge patterns with event-ruler (needs a JDK)
+#   make lucene         compare 5,000 imported query strings with Lucene (needs a JDK)
+#   make rsigma         compare 2,000 converted Sigma rules with RSigma (needs Cargo)
 #   make golden         write a golden index directory, after a change of the index format
 #   make docs           regenerate the settings reference, after a change of the settings
 #   make lock           regenerate requirements.lock, after a change of the dependencies
@@ -35,7 +37,7 @@ COMPILE = $(BIN)/tocsin compile
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
 
-.PHONY: help demo console setup test test-all test-fast upgrade-test check bench papers faults soak fuzz fuzz-matching event-ruler golden docs lock clean java
+.PHONY: help demo console setup test test-all test-fast upgrade-test check bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden docs lock clean java
 
 help:
 	@sed -n 's/^#   //p' Makefile
@@ -88,6 +90,12 @@ fuzz-matching: $(VENV)/.has-kernels
 
 event-ruler: java $(VENV)/.has-dev
 	$(BIN)/python -m tests.event_ruler.run $(ARGS)
+
+lucene: java $(VENV)/.has-kernels
+	$(BIN)/python -m tests.lucene.run $(ARGS)
+
+rsigma: $(VENV)/.has-kernels
+	$(BIN)/python -m tests.rsigma.run $(ARGS)
 
 # Run this after raising FORMAT in index/storage/array_file.py.
 golden: $(VENV)/.has-kernels

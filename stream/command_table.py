@@ -28,6 +28,7 @@ from tocsin.stream.commands.client.subscribe import subscribe, unsubscribe
 from tocsin.stream.commands.client.subscriptions import subscriptions_get, subscriptions_list, subscriptions_top
 from tocsin.stream.commands.client.terms import terms_learn
 from tocsin.stream.commands.compile import compile_kernels
+from tocsin.stream.commands.convert import convert_sigma
 from tocsin.stream.commands.demo import demo
 from tocsin.stream.commands.run import run
 from tocsin.stream.commands.serve import serve
@@ -191,6 +192,23 @@ _add(
     "tocsin terms learn articles.jsonl --attribute body > weights.json",
     name="learn",
     to=terms,
+)
+
+convert = typer.Typer(no_args_is_help=True)
+app.add_typer(
+    convert,
+    name="convert",
+    help="Convert the rules of other systems to subscription records.",
+    epilog=_epilog("tocsin convert sigma rules > subscriptions.jsonl"),
+    rich_help_panel=CLIENT_PANEL,
+)
+_add(
+    convert_sigma,
+    CLIENT_PANEL,
+    "tocsin convert sigma rules > subscriptions.jsonl",
+    "tocsin convert sigma rules --pipeline fields.yml --log-source product=event.module | tocsin index import -",
+    name="sigma",
+    to=convert,
 )
 
 index = typer.Typer(no_args_is_help=True)

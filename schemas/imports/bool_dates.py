@@ -8,10 +8,10 @@ from datetime import tzinfo
 from decimal import Decimal
 from typing import Any, Final
 
-from tocsin.schemas.expression import Attribute, Derive, Expression, Or, Range
+from tocsin.schemas.expression import And, Attribute, Derive, Expression, NotIn, Or, Range
 from tocsin.schemas.functions.instants import find_zone, format_instant, parse_instant, to_datetime
 from tocsin.schemas.imports.bool_mappings import Field
-from tocsin.schemas.imports.parts import combine, expect_string, unsupported_error
+from tocsin.schemas.imports.parts import TypeMismatch, combine, expect_string, unsupported_error
 from tocsin.schemas.limits import describe_value
 from tocsin.schemas.values import Value
 
@@ -80,14 +80,17 @@ def date_range(field: Field, bounds: Mapping[str, Value], options: Mapping[str, 
     if len(interval) == 2 and interval["ge"] >= interval["lt"]:
         return Or(())
     epoch = next((name for name in stored if name in _MICROSECONDS), None)
+    has_periods = any("optional_time" in name or name in ("iso8601", "rfc3339_lenient") for name in stored)
     tests = []
     if any(name not in _MICROSECONDS for name in stored):
         _check_readable(field, stored, path)
-        tests.append(_time_range(Derive("to_time", field.name), interval))
+        tests.append(_time_range(Derive("period_start" if has_periods else "to_time", field.attribute), interval))
     if epoch is not None:
-        attribute = field.name if field.kind is None else Derive("to_number", field.name)
+        attribute = field.attribute if field.kind is None else Derive("to_number", field.attribute)
         numbers: Any = {name: _divide(instant, _MICROSECONDS[epoch]) for name, instant in interval.items()}
         tests.append(Range(attribute, **numbers))
+        if has_periods and field.kind and numbers.get("ge", 0) < 10_000 and numbers.get("lt", 1) > 0:
+            tests[-1] = And((tests[-1], NotIn(Derive("length", field.attribute), (4,))))  # "2015" is a year
     return combine(Or, tests)
 
 
@@ -118,7 +121,7 @@ def _check_readable(field: Field, formats: list[str], path: str) -> None:
     for name in formats:
         if name not in _MICROSECONDS and not _ISO_FORMAT.fullmatch(name):
             raise unsupported_error(
-                f"the mapping gives {field.name!r:.60} the format {name!r:.60}, but times in events must be ISO 8601 "
+                f"the mapping gives {field.label} the format {name!r:.60}, but times in events must be ISO 8601 "
                 "or epoch numbers; remove the format from the mapping if no event uses it",
                 path,
             )
@@ -145,14 +148,14 @@ def _instant(bound: Value, formats: list[str], zone: tzinfo, round_up: bool, pat
         elif _EPOCH_TIME.fullmatch(text) and abs(Decimal(text) * _MICROSECONDS[name]) < 2**62:
             last = _MICROSECONDS[name] - 1 if round_up and "." not in text else 0
             return int(Decimal(text) * _MICROSECONDS[name]) + last
-    raise unsupported_error(
+    raise TypeMismatch(
         f"{describe_value(bound)} is not a date in the format {'||'.join(formats):.80}; correct it, or set format", path
     )
 
 
 def check_absolute(bound: Value, path: str) -> None:
     """Reject date math: a subscription is converted once, so ``now`` would stand still."""
-    if isinstance(bound, str) and re.match(r"now(?:$|[-+/])|.*\|\|", bound):
+    if isinstance(bound, str) and re.match(r"now(?:$|[-+][0-9]*[yMwdhHms](?![a-z])|/)|[-0-9].*\|\|", bound):
         raise unsupported_error('date math ("now", "||") is not supported; use an absolute time', path)
 
 

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from tocsin.schemas.expression import And, Exists, Expression, Glob, Keywords, Matches, Or, StartsWith
+from tocsin.schemas.expression import And, Exists, Expression, Glob, Matches, Or, StartsWith
 from tocsin.schemas.filters.like import literal_glob
-from tocsin.schemas.functions.texts import split_words
+from tocsin.schemas.imports.bool_clauses import Query, apply_boost, to_expression
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
-from tocsin.schemas.imports.bool_options import at_least, is_neutral, minimum_should_match, read_options
+from tocsin.schemas.imports.bool_options import get_choice, get_slop, has_analyzer, is_neutral, read_options
 from tocsin.schemas.imports.bool_places import convert_box, convert_distance
-from tocsin.schemas.imports.bool_values import as_text, equals_any, guess_kind, in_range, note_two_readings, unquote
+from tocsin.schemas.imports.bool_presence import allow_omitted
+from tocsin.schemas.imports.bool_texts import TextSearch, check_terms
+from tocsin.schemas.imports.bool_values import as_text, equals_any, in_range
 from tocsin.schemas.imports.lucene_patterns import re2_pattern
 from tocsin.schemas.imports.parts import (
     combine,
@@ -24,7 +26,6 @@ from tocsin.schemas.imports.parts import (
     unsupported_error,
 )
 from tocsin.schemas.limits import describe_value
-from tocsin.schemas.values import Value
 
 BOUNDS: Final = {"gt": "gt", "gte": "ge", "lt": "lt", "lte": "le"}
 
@@ -64,7 +65,7 @@ def convert_leaf(name: str, body: dict[str, Any], path: str, context: Context | 
         found = {"query" if "query" in known else "value": found, **beside}
     options = read_options(found, known, path)
     readings = (context or Context()).readings(fields[0], path)
-    return combine(Or, [build(field, options, path, inner) for field, inner in readings])
+    return combine(Or, [allow_omitted(field, build(field, options, path, inner), path) for field, inner in readings])
 
 
 def _options_beside_field(name: str, body: Options) -> Options:
@@ -80,6 +81,7 @@ def _options_beside_field(name: str, body: Options) -> Options:
 
 def _term(field: Field, options: Options, path: str, context: Context) -> Expression:
     value = expect_scalar(options.get("value"), path)
+    _check_words(field, [value], path, context)
     if not get_flag(options, "case_insensitive", path):
         return equals_any(field, [value], _weight(options, path, context), path, context)
     if "boost" in options:
@@ -93,8 +95,14 @@ def _terms(field: Field, options: Options, path: str, context: Context) -> Expre
     if not isinstance(found, list):
         raise unsupported_error(f"terms takes a list of values, but found {describe_value(found)}", path)
     values = [expect_scalar(value, path) for value in found]
+    _check_words(field, values, path, context)
     weight = _weight(options, path, context)
     return equals_any(field, values, weight, path, context) if values else Or(())
+
+
+def _check_words(field: Field, values: list[Any], path: str, context: Context) -> None:
+    if field.kind == "text":
+        check_terms(" ".join(map(as_text, values)), path, context)
 
 
 def _range(field: Field, options: Options, path: str, context: Context) -> Expression:
@@ -140,68 +148,33 @@ def _pattern(field: Field, found: Any, path: str, context: Context) -> str:
     if field.kind is None:
         context.note_ambiguity(
             "the pattern is tested on the whole value, but on a text field it would be tested on each word; pass a "
-            f"mapping with the type of {field.name!r:.60}, or use its .keyword field",
+            f"mapping with the type of {field.label}, or use its .keyword field",
             path,
         )
-    return expect_string(found, path)
+    _check_words(field, [expect_string(found, path)], path, context)
+    return str(found)
 
 
 def _match(field: Field, options: Options, path: str, context: Context) -> Expression:
-    every = _choice(options, "operator", ("and", "or"), "or", path) == "and"
-
-    def convert(words: list[str], weight: float | None) -> Expression:
-        least = len(words) if every else 1
-        if not every and len(words) > 1 and options.get("minimum_should_match") is not None:
-            least = max(minimum_should_match(options["minimum_should_match"], len(words), path), 1)
-        if 1 < least < len(words):
-            return at_least(least, [Keywords(field.name, (word,)) for word in words])
-        distinct = tuple(dict.fromkeys(words))
-        weights = None if weight is None else (weight,) * len(distinct)
-        if every or least > 1:
-            return Keywords(field.name, all=distinct, weights=weights)
-        return Keywords(field.name, any=distinct, weights=weights)
-
-    return _full_text(field, options, path, context, convert)
+    is_required = get_choice(options, "operator", ("and", "or"), "or", path) == "and"
+    search = TextSearch(path, context, "must" if is_required else "should", has_analyzer(options, path))
+    query = search.match(field, expect_scalar(options.get("query"), path))
+    return _full_text(query, None if is_required else options.get("minimum_should_match"), options, path, context)
 
 
 def _match_phrase(field: Field, options: Options, path: str, context: Context) -> Expression:
-    def convert(words: list[str], weight: float | None) -> Expression:
-        return Keywords(field.name, all=(" ".join(words),), weights=None if weight is None else (weight,))
+    search = TextSearch(path, context, is_analysed=has_analyzer(options, path))
+    query = search.phrase(field, expect_scalar(options.get("query"), path), get_slop(options, "slop", path))
+    return _full_text(query, None, options, path, context)
 
-    return _full_text(field, options, path, context, convert)
 
-
-def _full_text(
-    field: Field,
-    options: Options,
-    path: str,
-    context: Context,
-    convert: Callable[[list[str], float | None], Expression],
-) -> Expression:
-    """Convert a query that analyses its text on a text field, and is a ``term`` query on any other."""
-    query = expect_scalar(options.get("query"), path)
+def _full_text(query: Query | None, minimum: Any, options: Options, path: str, context: Context) -> Expression:
+    """Apply the options of ``match`` and ``match_phrase`` to their query, which is None if the text has no terms."""
     weight = _weight(options, path, context)
-    match_all = _choice(options, "zero_terms_query", ("all", "none"), "none", path) == "all"
-    guessed = guess_kind(query) if field.kind is None else None
-    if field.kind not in (None, "text") or guessed in ("date", "ip"):
-        return equals_any(field, [query], weight, path, context)
-    words = split_words(as_text(query))
-    if not words:
+    match_all = get_choice(options, "zero_terms_query", ("all", "none"), "none", path) == "all"
+    if query is None:
         return And(()) if match_all else Or(())
-    if guessed:
-        note_two_readings(field, query, guessed, path, context)
-    unquoted: list[Value] = unquote(as_text(query))
-    exact = [equals_any(Field(field.name), unquoted, weight, path, context)] if unquoted else []
-    return combine(Or, [*exact, convert(words, weight)])
-
-
-def _choice(options: Options, name: str, choices: tuple[str, str], default: str, path: str) -> str:
-    found = expect_string(options.get(name, default), path).lower()
-    if found not in choices:
-        raise unsupported_error(
-            f'{name} must be "{choices[0]}" or "{choices[1]}", but found {describe_value(found)}', path
-        )
-    return found
+    return apply_boost(to_expression(query, path, minimum), weight)
 
 
 def _weight(options: Options, path: str, context: Context) -> float | None:
@@ -216,8 +189,8 @@ LEAVES: Final[dict[str, tuple[Callable[[Field, Options, str, Context], Expressio
     "prefix": (_prefix, ("value", "case_insensitive")),
     "wildcard": (_wildcard, ("value", "wildcard", "case_insensitive")),
     "regexp": (_regexp, ("value", "case_insensitive")),
-    "match": (_match, ("query", "operator", "minimum_should_match", "zero_terms_query", "boost")),
-    "match_phrase": (_match_phrase, ("query", "zero_terms_query", "boost")),
+    "match": (_match, ("query", "operator", "minimum_should_match", "zero_terms_query", "analyzer", "boost")),
+    "match_phrase": (_match_phrase, ("query", "slop", "analyzer", "zero_terms_query", "boost")),
     "geo_distance": (convert_distance, ("value", "distance")),
     "geo_bounding_box": (convert_box, ("value",)),
 }

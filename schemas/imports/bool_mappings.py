@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
 from tocsin.schemas.expression import Attribute, Derive
-from tocsin.schemas.imports.parts import expect_object, expect_string, next_depth, unsupported_error
+from tocsin.schemas.filters.like import literal_glob
+from tocsin.schemas.functions.patterns import full_match
+from tocsin.schemas.functions.texts import glob_regex
+from tocsin.schemas.imports.bool_settings import IndexSettings
+from tocsin.schemas.imports.parts import (
+    TypeMismatch,
+    expect_object,
+    expect_string,
+    expect_strings,
+    next_depth,
+    unsupported_error,
+)
 from tocsin.schemas.limits import describe_value
 
 _TYPES: Final = {
@@ -18,6 +29,8 @@ _TYPES: Final = {
 }
 _KIND_OF_TYPE: Final = {name: kind for kind, names in _TYPES.items() for name in names.split()}
 
+SCALAR_KINDS: Final = ("keyword", "text", "number", "boolean", "date", "ip")
+
 _REPRODUCED_OPTIONS: Final[dict[str, tuple[str | None, ...]]] = {
     "analyzer": (None, "standard", "default"),
     "search_analyzer": (None, "standard", "default"),
@@ -27,7 +40,8 @@ _REPRODUCED_OPTIONS: Final[dict[str, tuple[str | None, ...]]] = {
 }
 """The options that change which values a field has, and their settings that the converted filter reproduces."""
 
-_METADATA_FIELDS: Final = ("_id", "_index", "_routing", "_type", "_ignored", "_tier")
+_METADATA_FIELDS: Final = ("_id", "_index", "_routing", "_type", "_ignored", "_tier", "_all", "_missing_")
+_OFF: Final = (False, "false")
 
 
 class Field(NamedTuple):
@@ -43,19 +57,42 @@ class Field(NamedTuple):
         The field's definition in the mapping.
     nested
         The path of the closest ``nested`` object, or "".
+    is_below
+        Whether the field stands for all fields below ``name``.
+    is_searchable
+        Whether Elasticsearch indexes the field's values.
+    is_closed
+        Whether the fields below it are indexed only if they are mapped (``"dynamic": false``).
+    caveat
+        The warning for each query on the field, if the converted filter can differ from Elasticsearch.
     """
 
     name: str
     kind: str | None = None
     options: Mapping[str, Any] = {}
     nested: str = ""
+    is_below: bool = False
+    is_searchable: bool = True
+    is_closed: bool = False
+    caveat: str | None = None
+
+    @property
+    def attribute(self) -> Attribute:
+        """The attribute that holds the field's values."""
+        return Derive("fields", self.name) if self.is_below else self.name
+
+    @property
+    def label(self) -> str:
+        """The name in quotes, for messages."""
+        name = f"{self.name}.*".lstrip(".") if self.is_below else self.name
+        return f"{name!r:.60}"
 
     @property
     def terms(self) -> Attribute:
         """The attribute whose strings are the terms that Elasticsearch would index."""
         if self.kind == "text":
-            return Derive("words", self.name)
-        return Derive("lower", self.name) if self.options.get("normalizer") else self.name
+            return Derive("words", self.attribute)
+        return Derive("lower", self.attribute) if self.options.get("normalizer") else self.attribute
 
     @property
     def is_flattened(self) -> bool:
@@ -65,6 +102,12 @@ class Field(NamedTuple):
     def normalise(self, term: str) -> str:
         """Apply the field's normalizer to a term of a query."""
         return term.lower() if self.options.get("normalizer") else term
+
+
+class IndexFields(dict[str, Field]):
+    """The fields of an index by full name, and the names or patterns that a query string searches by default."""
+
+    default_fields: Sequence[str] = ("*",)
 
 
 @dataclass(frozen=True)
@@ -80,13 +123,30 @@ class Context:
     scored
         Whether boosts become weights. Nothing scores inside `Element` and `AtLeast`.
     ambiguities
-        Collects a message and a path for each part whose meaning depends on a missing mapping.
+        Collects a message and a path for each part that may mean something else in Elasticsearch.
     """
 
     fields: Mapping[str, Field] = field(default_factory=dict)
     nested: str = ""
     scored: bool = True
     ambiguities: list[tuple[str, str]] = field(default_factory=list)
+
+    @property
+    def default_fields(self) -> Sequence[str]:
+        """The names or patterns that a query string searches by default."""
+        return self.fields.default_fields if isinstance(self.fields, IndexFields) else IndexFields.default_fields
+
+    def expand(self, pattern: str) -> list[str]:
+        """Return the names of the fields with searchable values that a pattern with ``*`` selects."""
+        regex = glob_regex("*".join(map(literal_glob, pattern.split("*"))))
+        return [
+            name
+            for name, found in self.fields.items()
+            if found.kind in (*SCALAR_KINDS, "copied", "alias")
+            and found.is_searchable
+            and (found.nested == self.nested or self._included(found.nested))
+            and full_match(regex, name)
+        ]
 
     def note_ambiguity(self, message: str, path: str) -> None:
         """Record that the part at ``path`` was converted by a guess."""
@@ -153,6 +213,8 @@ class Context:
                 "clause in a nested query with the field's path",
                 path,
             )
+        if found.caveat is not None:
+            self.note_ambiguity(f"{name!r:.60} {found.caveat}", path)
         return found
 
     def _included(self, nested: str) -> bool:
@@ -179,61 +241,87 @@ def _parents(name: str) -> Iterator[str]:
     return (".".join(steps[:count]) for count in range(len(steps) - 1, 0, -1))
 
 
-def read_mapping(mapping: Any, path: str) -> dict[str, Field]:
+def read_mapping(mapping: Any, path: str) -> IndexFields:
     """Return the fields of a mapping by full name.
 
     Parameters
     ----------
     mapping
-        An object with ``properties``, an index definition with ``mappings``, or the response to
-        ``GET /<index>/_mapping`` for one index.
+        An object with ``properties``, an index definition with ``mappings`` and optional ``settings``, or the
+        response to ``GET /<index>`` or ``GET /<index>/_mapping`` for one index.
     path
         The path to report in errors.
     """
     found = expect_object(mapping, path)
     if len(found) == 1 and not found.keys() & {"properties", "mappings"}:
         found = expect_object(next(iter(found.values())), path)
+    settings = IndexSettings(found.get("settings", {}), f"{path}.settings")
     found = expect_object(found.get("mappings", found), path)
     if "properties" not in found:
         raise unsupported_error(
             'the mapping has no "properties"; pass the response to GET /<index>/_mapping for a single index', path
         )
-    fields = dict(_fields(found["properties"], "", "", f"{path}.properties", 0))
+    root = _field("", found, Field(""), path)
+    fields = dict(_fields(found["properties"], root, f"{path}.properties", 0))
+    fields |= {name: one._replace(caveat=_caveat(one, settings)) for name, one in fields.items()}
     copied = {target for one in fields.values() for target in _copy_targets(one, path)}
     fields |= {name: one._replace(kind="copied") for name, one in fields.items() if one.name in copied}
     fields |= {name: Field(name, "copied") for name in copied - fields.keys()}
     runtime = expect_object(found.get("runtime", {}), path)
-    return fields | dict(_fields(runtime, "", "", f"{path}.runtime", 0))
+    index = IndexFields(fields | dict(_fields(runtime, Field(""), f"{path}.runtime", 0)))
+    index.default_fields = settings.default_fields
+    return index
 
 
-def _fields(properties: Any, prefix: str, nested: str, path: str, depth: int) -> Iterator[tuple[str, Field]]:
+def _fields(properties: Any, parent: Field, path: str, depth: int) -> Iterator[tuple[str, Field]]:
     depth = next_depth(depth, path)
     for step, definition in expect_object(properties, path).items():
-        name, place = prefix + step, f"{path}.{step:.40}"
-        found = _field(name, definition, nested, place)
+        name, place = f"{parent.name}.{step}" if parent.name else step, f"{path}.{step:.40}"
+        found = _field(name, definition, parent, place)
         if found.kind == "nested":
             found = found._replace(nested=name)
         yield name, found
         for suffix, variant in expect_object(found.options.get("fields", {}), place).items():
-            yield f"{name}.{suffix}", _field(name, variant, nested, f"{place}.fields.{suffix:.40}")
-        yield from _fields(found.options.get("properties", {}), f"{name}.", found.nested, f"{place}.properties", depth)
+            yield f"{name}.{suffix}", _field(name, variant, parent, f"{place}.fields.{suffix:.40}")
+        yield from _fields(found.options.get("properties", {}), found, f"{place}.properties", depth)
 
 
-def _field(name: str, definition: Any, nested: str, path: str) -> Field:
+def _field(name: str, definition: Any, parent: Field, path: str) -> Field:
     type_ = expect_string(expect_object(definition, path).get("type", "object"), path)
-    return Field(name, _KIND_OF_TYPE.get(type_, type_), definition, nested)
+    kind = _KIND_OF_TYPE.get(type_, type_)
+    is_hidden = definition.get("index") in _OFF and (kind == "text" or definition.get("doc_values") in _OFF)
+    is_searchable = parent.is_searchable and not is_hidden and definition.get("enabled") not in _OFF
+    is_closed = definition["dynamic"] in _OFF if "dynamic" in definition else parent.is_closed
+    return Field(name, kind, definition, parent.nested, is_searchable=is_searchable, is_closed=is_closed)
+
+
+def _caveat(found: Field, settings: IndexSettings) -> str | None:
+    options = found.options
+    if not found.is_searchable:
+        return "is not indexed, so it never exists in Elasticsearch, and no query finds it there; query another field"
+    if options.get("type") == "constant_keyword" and options.get("value") is None:
+        return "is a constant_keyword without a value, so an event that omits it does not match; add the value"
+    custom = settings.custom_analysis(options, found.kind == "text")
+    if options.get("search_quote_analyzer") not in _REPRODUCED_OPTIONS["analyzer"]:
+        custom = f"search_quote_analyzer {describe_value(options['search_quote_analyzer'])}"
+    if custom is not None:
+        return (
+            f"uses the index's {custom}, which Tocsin cannot reproduce; query another field, or remove the definition"
+        )
+    if options.get("position_increment_gap") in (0, "0"):
+        return "has no position_increment_gap, but Tocsin finds a phrase only within one value; remove the option"
+    return None
 
 
 def _copy_targets(source: Field, path: str) -> list[str]:
-    targets = source.options.get("copy_to", [])
-    return [expect_string(target, path) for target in (targets if isinstance(targets, list) else [targets])]
+    return expect_strings(source.options.get("copy_to", []), path)
 
 
 def check_kind(found: Field, kinds: tuple[str, ...], path: str) -> None:
     """Reject a query on a mapped field unless the field is of one of the kinds."""
     if found.kind is not None and (found.kind not in kinds or found.is_flattened):
-        raise unsupported_error(
-            f"this query is not supported on {found.name!r:.60}, whose type is "
+        raise TypeMismatch(
+            f"this query is not supported on {found.label}, whose type is "
             f"{found.options.get('type', 'object')!r:.40}; it needs a field of type {', '.join(kinds)}",
             path,
         )

@@ -7,14 +7,15 @@ from collections.abc import Collection
 from typing import Any, Final
 
 from tocsin.schemas.expression import And, AtLeast, Expression, Or
-from tocsin.schemas.imports.parts import check_fields, combine, expect_object, unsupported_error
+from tocsin.schemas.imports.parts import check_fields, combine, expect_object, expect_string, unsupported_error
 from tocsin.schemas.limits import describe_value
 
 _IGNORED: Final = (
     *("_name", "rewrite", "max_determinized_states", "ignore_unmapped", "score_mode", "disable_coord"),
     # These apply only with fuzziness or synonyms, which are rejected.
     *("prefix_length", "max_expansions", "fuzzy_transpositions", "fuzzy_rewrite"),
-    "auto_generate_synonyms_phrase_query",
+    *("fuzzy_prefix_length", "fuzzy_max_expansions", "auto_generate_synonyms_phrase_query"),
+    *("tie_breaker", "allow_leading_wildcard", "enable_position_increments"),
 )
 """Options that do not change which documents match."""
 
@@ -34,6 +35,9 @@ _DEFAULTS: Final[dict[str, tuple[Any, ...]]] = {
 }
 """Options that are supported only with their default values. Strings are compared in lower case."""
 
+_EXPLICIT: Final = ("analyzer", "lenient")
+"""Options whose default depends on the fields, so that they count wherever they are supported."""
+
 _AMOUNT: Final = r"-?[0-9]{1,9}%?"
 _MINIMUM: Final = re.compile(rf"{_AMOUNT}|[0-9]{{1,9}}<{_AMOUNT}(?: [0-9]{{1,9}}<{_AMOUNT})*")
 
@@ -49,7 +53,11 @@ def is_neutral(name: str, value: Any) -> bool:
 
 def read_options(body: Any, known: Collection[str], path: str) -> dict[str, Any]:
     """Return the options of a query without those that have no effect; reject any other that is not ``known``."""
-    options = {name: value for name, value in expect_object(body, path).items() if not is_neutral(name, value)}
+    options = {
+        name: value
+        for name, value in expect_object(body, path).items()
+        if not is_neutral(name, value) or (name in _EXPLICIT and name in known)
+    }
     for name, value in options.items():
         if name in _DEFAULTS and name not in known:
             raise unsupported_error(
@@ -59,6 +67,28 @@ def read_options(body: Any, known: Collection[str], path: str) -> dict[str, Any]
             )
     check_fields(options, known, path)
     return options
+
+
+def get_choice(options: dict[str, Any], name: str, choices: tuple[str, ...], default: str, path: str) -> str:
+    """Return an option that is one of the choices, in any case."""
+    found = expect_string(options.get(name, default), path).lower()
+    if found not in choices:
+        listed = " or ".join(f'"{choice}"' for choice in choices)
+        raise unsupported_error(f"{name} must be {listed}, but found {describe_value(found)}", path)
+    return found
+
+
+def get_slop(options: dict[str, Any], name: str, path: str) -> int:
+    """Return an option that is a number of positions, by default 0."""
+    found = options.get(name, 0)
+    if type(found) is not int or found < 0:
+        raise unsupported_error(f"{name} must be an integer of at least 0, but found {describe_value(found)}", path)
+    return found
+
+
+def has_analyzer(options: dict[str, Any], path: str) -> bool:
+    """Return whether a query names an analyser, which must be the standard one."""
+    return "analyzer" in options and bool(get_choice(options, "analyzer", ("standard",), "", path))
 
 
 def minimum_should_match(written: Any, clauses: int, path: str) -> int:

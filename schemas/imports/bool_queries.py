@@ -12,21 +12,21 @@ from dataclasses import replace
 from typing import Any, Final
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Derive, Element, Exists, Expression, Not, Or
+from tocsin.schemas.expression import And, Element, Expression, Not, Or
 from tocsin.schemas.imports.bool_leaves import LEAVES, convert_leaf
 from tocsin.schemas.imports.bool_mappings import Context, read_mapping
 from tocsin.schemas.imports.bool_options import at_least, minimum_should_match, read_options
+from tocsin.schemas.imports.bool_presence import convert_exists
 from tocsin.schemas.imports.parts import combine, expect_object, expect_string, next_depth, unsupported_error
+from tocsin.schemas.imports.query_strings.queries import QUERIES
 from tocsin.schemas.limits import describe_value
 from tocsin.schemas.validation.check import check_expression
 
 CLAUSES: Final = ("must", "filter", "should", "must_not", "minimum_should_match")
 
-_SCALAR_KINDS: Final = ("keyword", "text", "number", "boolean", "date", "ip")
-
 
 class AmbiguousQueryWarning(UserWarning):
-    """The meaning of a part of a query depends on a field type that no mapping gives."""
+    """A part of a query may mean something else in Elasticsearch, as when no mapping gives its field's type."""
 
 
 def from_bool_query(query: Any, mapping: Any = None, strict: bool = False) -> Expression:
@@ -65,7 +65,7 @@ def convert_query(query: Any, context: Context, strict: bool, path: str) -> tupl
     if isinstance(query, dict) and query.keys() == {"query"}:
         query, path = query["query"], f"{path}.query"
     expression = _query(query, path, context, 0)
-    errors = [ValidationError("import.ambiguous", *ambiguity) for ambiguity in context.ambiguities]
+    errors = [ValidationError("import.ambiguous", *ambiguity) for ambiguity in dict.fromkeys(context.ambiguities)]
     if strict and errors:
         raise errors[0]
     return expression, list(map(str, errors))
@@ -124,19 +124,7 @@ def _nested(body: dict[str, Any], path: str, context: Context, depth: int) -> Ex
 
 
 def _exists(body: dict[str, Any], path: str, context: Context, depth: int) -> Expression:
-    """Convert ``exists``. An object exists if a field below it has a value."""
-    name = expect_string(body.get("field"), path)
-    if context.nested and name in (context.nested, f"{context.nested}.*"):
-        return Exists(Derive("fields", ""))
-    if name.endswith(".*") and name.count("*") == 1:
-        return Exists(Derive("fields", context.relative(name.removesuffix(".*"), path)))
-    tests: list[Expression] = []
-    for field, _ in context.readings(name, path):
-        if field.kind not in ("object", "nested"):
-            tests.append(Exists(field.name))
-        if field.kind not in _SCALAR_KINDS or field.is_flattened:
-            tests.append(Exists(Derive("fields", field.name)))
-    return combine(Or, tests)
+    return convert_exists(expect_string(body.get("field"), path), path, context)
 
 
 _QUERIES: Final[dict[str, tuple[Callable[[dict[str, Any], str, Context, int], Expression], tuple[str, ...]]]] = {
@@ -146,5 +134,6 @@ _QUERIES: Final[dict[str, tuple[Callable[[dict[str, Any], str, Context, int], Ex
     "exists": (_exists, ("field",)),
     "match_all": (lambda *_: And(()), ()),
     "match_none": (lambda *_: Or(()), ()),
+    **QUERIES,
 }
 """The converter and the supported options of each query that is not in `LEAVES`."""

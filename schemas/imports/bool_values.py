@@ -18,7 +18,7 @@ from tocsin.schemas.expression import Attribute, Cidr, Derive, Expression, In, O
 from tocsin.schemas.functions.addresses import address_key, parse_network
 from tocsin.schemas.imports.bool_dates import check_absolute, date_range, looks_like_date
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
-from tocsin.schemas.imports.parts import combine, expect_network, unsupported_error
+from tocsin.schemas.imports.parts import TypeMismatch, combine, expect_network, unsupported_error
 from tocsin.schemas.limits import DEFAULT_LIMITS, describe_value
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number, Value, distinct_values
 
@@ -52,16 +52,18 @@ def equals_any(field: Field, values: Sequence[Value], weight: float | None, path
     if field.kind == "date":
         return combine(Or, [date_range(field, {"ge": value, "le": value}, {}, path) for value in values])
     if field.kind == "ip":
-        return Cidr(field.name, tuple(expect_network(value, path) for value in values))
+        return Cidr(field.attribute, tuple(expect_network(value, path) for value in values))
     if field.kind == "number":
-        return _in(Derive("to_number", field.name), [_expect_number(value, path) for value in values], weight)
+        return _in(Derive("to_number", field.attribute), [_expect_number(value, path) for value in values], weight)
     if field.kind == "boolean":
-        return _in(field.name, [form for value in values for form in _boolean_forms(value, path)], weight)
+        return _in(field.attribute, [form for value in values for form in _boolean_forms(value, path)], weight)
     texts = [field.normalise(as_text(value)) for value in values]
     unquoted = [one for text in texts for one in unquote(text) if as_text(one) == text]
-    if field.terms == field.name:
-        return _in(field.name, [*texts, *unquoted], weight)
-    return combine(Or, [_in(field.terms, texts, weight), *([_in(field.name, unquoted, weight)] if unquoted else [])])
+    if field.terms == field.attribute:
+        return _in(field.attribute, [*texts, *unquoted], weight)
+    return combine(
+        Or, [_in(field.terms, texts, weight), *([_in(field.attribute, unquoted, weight)] if unquoted else [])]
+    )
 
 
 def _unmapped_equals_any(
@@ -73,7 +75,7 @@ def _unmapped_equals_any(
             guessed.setdefault(kind, []).append(value)
     for kind, (first, *_) in guessed.items():
         note_two_readings(field, first, kind, path, context)
-    tests = [_in(field.name, [*values, *(one for value in values for one in unquote(value))], weight)]
+    tests = [_in(field.attribute, [*values, *(one for value in values for one in unquote(value))], weight)]
     tests.extend(date_range(field, {"ge": date, "le": date}, {}, path) for date in guessed.get("date", ()))
     if "ip" in guessed:
         tests.append(equals_any(field._replace(kind="ip"), guessed["ip"], None, path, context))
@@ -84,7 +86,7 @@ def note_two_readings(field: Field, value: Value, kind: str, path: str, context:
     """Record that a string was read both as a string and as a value of another kind."""
     context.note_ambiguity(
         f"{describe_value(value)} has one meaning on a string field and another on a field of type {kind}, and the "
-        f"filter matches both; pass a mapping with the type of {field.name!r:.60}",
+        f"filter matches both; pass a mapping with the type of {field.label}",
         path,
     )
 
@@ -100,10 +102,10 @@ def in_range(
     if field.kind is None:
         return _unmapped_range(field, bounds, path, context)
     if field.kind == "ip":
-        return _address_range(field.name, bounds, path)
+        return _address_range(field.attribute, bounds, path)
     if field.kind == "number":
         return _range(
-            Derive("to_number", field.name), {name: _expect_number(one, path) for name, one in bounds.items()}
+            Derive("to_number", field.attribute), {name: _expect_number(one, path) for name, one in bounds.items()}
         )
     return _range(field.terms, {name: field.normalise(as_text(bound)) for name, bound in bounds.items()})
 
@@ -116,28 +118,30 @@ def _unmapped_range(field: Field, bounds: Mapping[str, Value], path: str, contex
     if texts and len(numbers) == len(bounds):
         note_two_readings(field, texts[0], "number", path, context)
         readings: list[Mapping[str, Value]] = [numbers, bounds] if len(texts) == len(bounds) else [numbers]
-        return combine(Or, [_range(field.name, one) for one in [*filter(_is_ordered, readings)] or readings])
+        return combine(Or, [_range(field.attribute, one) for one in [*filter(is_ordered, readings)] or readings])
     if len(texts) == len(bounds) and {(address_key(text) or "")[:1] for text in texts} in ({"4"}, {"6"}):
         context.note_ambiguity(
             f"the bounds are compared as IP addresses, but a keyword field would compare them as strings; pass a "
-            f"mapping with the type of {field.name!r:.60}",
+            f"mapping with the type of {field.label}",
             path,
         )
-        return _address_range(field.name, bounds, path)
-    return _range(field.name, bounds)
+        return _address_range(field.attribute, bounds, path)
+    return _range(field.attribute, bounds)
 
 
-def _is_ordered(bounds: Mapping[str, Any]) -> bool:
+def is_ordered(bounds: Mapping[str, Any]) -> bool:
+    """Return whether some value lies between bounds of one type."""
     low, high = bounds.get("ge", bounds.get("gt")), bounds.get("le", bounds.get("lt"))
     return low is None or high is None or bool(low < high) or (low == high and bounds.keys() == {"ge", "le"})
 
 
-def _address_range(attribute: str, bounds: Mapping[str, Value], path: str) -> Expression:
+def _address_range(attribute: Attribute, bounds: Mapping[str, Value], path: str) -> Expression:
     """Convert a range of addresses to the networks that cover it. An open end extends to the end of the family."""
     keys = {name: address_key(as_text(bound)) or "" for name, bound in bounds.items()}
     families = {key[:1] for key in keys.values()}
     if families not in ({"4"}, {"6"}):
-        raise unsupported_error("the bounds on an ip field must be addresses, both IPv4 or both IPv6", path)
+        error = TypeMismatch if "" in families else unsupported_error
+        raise error("the bounds on an ip field must be addresses, both IPv4 or both IPv6", path)
     size = 4 if families == {"4"} else 16
     numbers = {name: int(key[1:], 16) for name, key in keys.items()}
     low = numbers.get("ge", numbers.get("gt", -1) + 1)
@@ -178,11 +182,11 @@ def _as_number(value: Value) -> Number | None:
 def _expect_number(value: Value, path: str) -> Number:
     number = _as_number(value)
     if number is None:
-        raise unsupported_error(f"the field is numeric, but {describe_value(value)} is not a number", path)
+        raise TypeMismatch(f"the field is numeric, but {describe_value(value)} is not a number", path)
     return number
 
 
 def _boolean_forms(value: Value, path: str) -> tuple[Value, ...]:
     if as_text(value) not in _BOOLEANS:
-        raise unsupported_error(f"the field is boolean, but {describe_value(value)} is not true or false", path)
+        raise TypeMismatch(f"the field is boolean, but {describe_value(value)} is not true or false", path)
     return (True, "true") if as_text(value) == "true" else (False, "false", "")

@@ -22,6 +22,16 @@ def unsupported_error(message: str, path: str) -> ValidationError:
     return ValidationError("import.unsupported", message, path)
 
 
+class TypeMismatch(ValidationError):
+    """A query does not suit the type of its field. The source system rejects it too, unless it is lenient."""
+
+    def __init__(self, message: str, path: str, code: str = "import.unsupported") -> None:
+        super().__init__(code, message, path)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return ValidationError, self.args
+
+
 def expect_object(found: Any, path: str) -> dict[str, Any]:
     """Return the value if it is an object; reject it otherwise."""
     if not isinstance(found, dict):
@@ -53,12 +63,17 @@ def expect_string(found: Any, path: str) -> str:
     return found
 
 
+def expect_strings(found: Any, path: str) -> list[str]:
+    """Return a list of strings, or a single string as such a list; reject any other value."""
+    return [expect_string(one, path) for one in (found if isinstance(found, list) else [found])]
+
+
 def expect_network(found: Any, path: str) -> str:
     """Return an IP address or network in CIDR notation, with the host bits cleared; reject any other value."""
     network = parse_network(expect_string(found, path), strict=False)
     if network is None:
-        raise ValidationError(
-            "cidr.syntax", f"{describe_value(found)} is not an IP address or a network such as 10.0.0.0/8", path
+        raise TypeMismatch(
+            f"{describe_value(found)} is not an IP address or a network such as 10.0.0.0/8", path, "cidr.syntax"
         )
     return str(network)
 

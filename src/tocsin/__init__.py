@@ -11,7 +11,11 @@ if TYPE_CHECKING:
     from tocsin.index.api.matcher import Matcher
     from tocsin.index.api.results import Alert, Explanation, Match, PredicateResult, Subscription
     from tocsin.schemas.errors import TocsinError, ValidationError
+    from tocsin.schemas.filters.printer import format_filter
     from tocsin.schemas.functions.texts import set_analyser
+    from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning, from_bool_query
+    from tocsin.schemas.imports.event_patterns import from_event_pattern
+    from tocsin.schemas.imports.sigma.records import from_sigma
     from tocsin.schemas.limits import Limits
     from tocsin.schemas.records import Notification
     from tocsin.stream.client.client import Client
@@ -20,6 +24,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Alert",
+    "AmbiguousQueryWarning",
     "Client",
     "DeadLetter",
     "Explanation",
@@ -36,11 +41,16 @@ __all__ = [
     "TocsinError",
     "ValidationError",
     "WaitTimeout",
+    "format_filter",
+    "from_bool_query",
+    "from_event_pattern",
+    "from_sigma",
     "set_analyser",
 ]
 
 _MODULES = {
     "Alert": "index.api.results",
+    "AmbiguousQueryWarning": "schemas.imports.bool_queries",
     "Client": "stream.client.client",
     "DeadLetter": "stream.client.results",
     "Explanation": "index.api.results",
@@ -57,6 +67,10 @@ _MODULES = {
     "TocsinError": "schemas.errors",
     "ValidationError": "schemas.errors",
     "WaitTimeout": "stream.client.results",
+    "format_filter": "schemas.filters.printer",
+    "from_bool_query": "schemas.imports.bool_queries",
+    "from_event_pattern": "schemas.imports.event_patterns",
+    "from_sigma": "schemas.imports.sigma.records",
     "set_analyser": "schemas.functions.texts",
 }
 

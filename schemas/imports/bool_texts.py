@@ -1,0 +1,145 @@
+"""Elasticsearch's full-text search of one field: the analysis of a text into terms, and the tests for those terms."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+import regex
+
+from tocsin.schemas.expression import And, Contains, Expression, Keywords, StartsWith
+from tocsin.schemas.functions.texts import split_words
+from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query, any_of
+from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
+from tocsin.schemas.imports.bool_values import as_text, equals_any, guess_kind, note_two_readings, unquote
+from tocsin.schemas.imports.parts import combine, text_leaf, unsupported_error
+from tocsin.schemas.limits import describe_value
+from tocsin.schemas.values import Value
+
+_PICTOGRAPH: Final = r"\p{Extended_Pictographic}\p{Emoji_Modifier}?"
+_EMOJI: Final = regex.compile(rf"({_PICTOGRAPH}(?:\ufe0f?\u200d{_PICTOGRAPH})*+|\p{{Regional_Indicator}}{{2}})")
+"""What the standard analyser keeps as a term, although it is not a word."""
+
+_UNSPACED: Final = regex.compile(r"\p{Line_Break=Complex_Context}{2}")
+"""Thai, Lao, Khmer or Myanmar text. The standard analyser keeps a run of it as one term."""
+
+_INNER_SIGN: Final = regex.compile(r"[\p{L}\p{N}][!-/:-@\[-`{-~]++[\p{L}\p{N}]")
+
+
+@dataclass(frozen=True)
+class TextSearch:
+    """The options of a full-text query.
+
+    Attributes
+    ----------
+    path, context
+        The query's path, for errors and warnings, and its context.
+    occur
+        Whether a text's terms are all required, or optional.
+    is_analysed
+        Whether the query asks for the standard analyser, which then also splits a text for a keyword field.
+    is_typed
+        Whether the query can tell the number 5 from the string "5". A query string cannot.
+    """
+
+    path: str
+    context: Context
+    occur: Occur = "should"
+    is_analysed: bool = False
+    is_typed: bool = True
+
+    def match(self, field: Field, value: Value, prefix: bool = False) -> Query | None:
+        """Return the query for the terms of a text, or None if it has none. ``prefix`` applies to the last term."""
+        terms = self.analyse(field, value)
+        if terms is None:
+            is_prefix = prefix and field.kind == "keyword"
+            return self.prefix(field, as_text(value)) if is_prefix else self.whole_value(field, value)
+        self._check_name(field, as_text(value))
+        tests = [self.term(field, term, value if len(terms) == 1 else None) for term in terms]
+        if prefix and terms:
+            tests[-1] = self.prefix(field, terms[-1])
+        return [Clause(self.occur, test) for test in tests] if len(tests) > 1 else next(iter(tests), None)
+
+    def phrase(self, field: Field, value: Value, slop: int = 0, prefix: bool = False) -> Expression | None:
+        """Return the test for a phrase, or None if the text has no terms. ``prefix`` applies to the last term."""
+        if prefix:
+            check_kind(field, ("text",), self.path)
+        terms = self.analyse(field, value)
+        if terms is None or (len(terms) > 1 and field.kind not in (None, "text")):  # which has no positions
+            return self.whole_value(field, value)
+        if len(terms) == 1:
+            return self.prefix(field, terms[0]) if prefix else self.term(field, terms[0], value)
+        words = [term for term in terms if not _EMOJI.fullmatch(term)]
+        tests = [self.term(field, term) for term in terms if _EMOJI.fullmatch(term)]
+        if slop and len(words) > 1:
+            tests.append(self._sloppy_phrase(field, words, slop, prefix))
+        elif words:
+            tests.append(Keywords(field.attribute, all=(" ".join(words),), prefix=prefix))
+        return combine(And, tests) if tests else None
+
+    def analyse(self, field: Field, value: Value) -> list[str] | None:
+        """Return the terms of a text in their order, or None if it is compared with the field's whole value."""
+        text = as_text(value)
+        if field.kind == "keyword" and not self.is_analysed:
+            return text.split() if field.options.get("split_queries_on_whitespace") in (True, "true") else None
+        guessed = guess_kind(value) if field.kind is None else None
+        if field.kind not in (None, "text", "keyword") or guessed in ("date", "ip"):
+            return None
+        if guessed and self.is_typed:
+            note_two_readings(field, value, guessed, self.path, self.context)
+        if field.kind != "keyword":
+            check_terms(text, self.path, self.context)
+        pieces = enumerate(_EMOJI.split(text))
+        return [term for place, piece in pieces for term in ([piece] if place % 2 else split_words(piece))]
+
+    def term(self, field: Field, term: str, written: Value | None = None) -> Expression:
+        """Return the test for one term. ``written`` is the text that it is the only term of, such as -5 for 5."""
+        if field.kind not in (None, "text"):
+            return self.whole_value(field, term)
+        if _EMOJI.fullmatch(term):
+            return Contains(field.attribute, term)
+        values = (
+            [one for one in unquote(term) if as_text(one) == term] if written is None else unquote(as_text(written))
+        )
+        exact = [self.whole_value(field._replace(kind=None), one) for one in values]
+        return any_of([*exact, Keywords(field.attribute, any=(term,))])
+
+    def prefix(self, field: Field, term: str) -> Expression:
+        """Return the test for a term that begins with the given one."""
+        terms = (field if field.kind else field._replace(kind="text")).terms
+        return text_leaf(StartsWith, terms, field.normalise(term), False)
+
+    def whole_value(self, field: Field, value: Value) -> Expression:
+        """Return the test for a value that is not analysed."""
+        return equals_any(field, [value], None, self.path, self.context)
+
+    def _sloppy_phrase(self, field: Field, words: list[str], slop: int, prefix: bool) -> Expression:
+        raise unsupported_error("slop is not supported; remove it", self.path)
+
+    def _check_name(self, field: Field, text: str) -> None:
+        """Warn about a text such as web-01, which is more likely a keyword than several words."""
+        if field.kind is not None or self.is_analysed:
+            return
+        name = next((part for part in text.split() if _INNER_SIGN.search(part) and len(split_words(part)) > 1), None)
+        if name is not None:
+            self.context.note_ambiguity(
+                f"{describe_value(name)} is searched for as separate words, as on a text field, but on a keyword field "
+                f"it is one value; pass a mapping with the type of {field.label}, or use its .keyword field",
+                self.path,
+            )
+
+
+def check_terms(text: str, path: str, context: Context) -> None:
+    """Warn if Elasticsearch's standard analyser finds other terms in a text than Tocsin finds words."""
+    if emoji := _EMOJI.search(text):
+        context.note_ambiguity(
+            f"the emoji {emoji[0]!r:.40} is a term in Elasticsearch, but not a word in Tocsin, so it can be found only "
+            'as a substring, at any position; write the rule as a filter with "contains"',
+            path,
+        )
+    if _UNSPACED.search(text):
+        context.note_ambiguity(
+            f"Elasticsearch does not split the script of {describe_value(text)}, but Tocsin takes each character as a "
+            "word; use a phrase, which finds the characters in a row",
+            path,
+        )

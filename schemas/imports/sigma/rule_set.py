@@ -1,0 +1,178 @@
+"""Conversion of a set of Sigma files, in which filters and correlations can refer to the rules of other files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from sigma.correlations import SigmaCorrelationRule, SigmaRuleReference
+from sigma.exceptions import SigmaError
+from sigma.filters import SigmaFilter
+from sigma.plugins import InstalledSigmaPlugins
+from sigma.processing.pipeline import ProcessingPipeline
+from sigma.rule import SigmaRule
+
+from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.expression import And, Expression
+from tocsin.schemas.filters.printer import format_filter
+from tocsin.schemas.imports.parts import combine, unsupported_error
+from tocsin.schemas.imports.sigma.correlations import convert_correlation
+from tocsin.schemas.imports.sigma.detections import convert_detection, equals_text
+from tocsin.schemas.imports.sigma.documents import read_rules
+
+Rule = SigmaRule | SigmaCorrelationRule
+
+
+class Converted(NamedTuple):
+    """A rule's file and title, its subscription id, and its record without the id. No limit has been checked yet."""
+
+    place: str
+    id: str
+    record: dict[str, Any]
+
+
+class Skipped(NamedTuple):
+    """A file or a rule that was not converted, and the reason."""
+
+    place: str
+    reason: str
+
+
+class RuleSet:
+    """Collects Sigma files, and then converts them.
+
+    Parameters
+    ----------
+    pipelines
+        The names of installed pySigma pipelines, or the paths of pipeline files.
+    log_source
+        The event field that must equal a rule's ``product``, ``category`` or ``service``, by that name.
+
+    Raises
+    ------
+    TocsinError
+        A pipeline cannot be loaded.
+    """
+
+    def __init__(self, pipelines: Sequence[str], log_source: Mapping[str, str]) -> None:
+        self._pipeline = _load_pipelines(pipelines)
+        self._log_source = log_source
+        self._rules: list[tuple[str, Rule]] = []
+        self._filters: list[SigmaFilter] = []
+        self._skipped: list[Skipped] = []
+        self._named: dict[str, Rule] = {}
+        self._texts: dict[int, str | Skipped] = {}
+
+    def __len__(self) -> int:
+        return len(self._rules) + len(self._skipped)
+
+    def add(self, name: str, text: str) -> None:
+        """Read the text of the file ``name``. `convert` reports its errors."""
+        try:
+            found = read_rules(text)
+        except Exception as error:
+            self._skipped.append(Skipped(name, _describe(error)))
+            return
+        parts: list[Rule | SigmaFilter] = [*found.rules, *found.filters]
+        of_parts = {id(error) for part in parts for error in part.errors}
+        self._skipped += [Skipped(name, _describe(error)) for error in found.errors if id(error) not in of_parts]
+        for part in parts:
+            place = f"{name}: {part.title!s:.80}" if part.title else name
+            if part.errors:
+                self._skipped.append(Skipped(place, _describe(part.errors[0])))
+            elif isinstance(part, SigmaFilter):
+                self._filters.append(part)
+            else:
+                self._rules.append((place, part))
+                for reference in filter(None, (part.id, part.name)):
+                    self._named.setdefault(str(reference), part)
+
+    def convert(self) -> Iterator[Converted | Skipped]:
+        """Convert the rules in their order. One that only serves a correlation has no subscription of its own."""
+        yield from self._skipped
+        correlations = [rule for _, rule in self._rules if isinstance(rule, SigmaCorrelationRule)]
+        uses = [(id(self._find(one)), rule.generate) for rule in correlations for one in rule.rules or ()]
+        hidden = {used for used, _ in uses} - {used for used, generates in uses if generates}
+        places: dict[str, str] = {}
+        for place, rule in self._rules:
+            if id(rule) in hidden:
+                continue
+            id_ = str(rule.id or rule.name or rule.title)
+            try:
+                if id_ in places:
+                    raise unsupported_error(f"its id is also that of {places[id_]}; give each rule its own", "")
+                record = self._record(rule)
+            except Exception as error:
+                yield Skipped(place, _describe(error))
+            else:
+                places[id_] = place
+                yield Converted(place, id_, record)
+
+    def _find(self, reference: SigmaRuleReference) -> Rule | None:
+        name = str(reference.reference)
+        return self._named.get(name) or self._named.get(name.lower())
+
+    def _record(self, rule: Rule) -> dict[str, Any]:
+        if isinstance(rule, SigmaRule):
+            return {"filter": self._filter_text(rule), "labels": _labels(rule)}
+        rule.referenced_rules = rule.rules or []
+        counted = []
+        for reference in rule.referenced_rules:
+            found = self._find(reference)
+            if not isinstance(found, SigmaRule):
+                problem = "is missing or invalid; pass its file too" if found is None else "is a correlation itself"
+                raise unsupported_error(f"the rule {reference.reference!r:.60} that it refers to {problem}", "")
+            reference.rule = found
+            counted.append(self._filter_text(found))
+        self._pipeline.apply(rule)
+        policy = convert_correlation(rule)
+        return {"filter": counted[0], "alert": policy, "labels": _labels(rule)}
+
+    def _filter_text(self, rule: SigmaRule) -> str:
+        """Return the filter of a rule. Filters and pipelines change the rule, so they must be applied only once."""
+        if id(rule) not in self._texts:
+            try:
+                self._texts[id(rule)] = format_filter(self._expression(rule))
+            except Exception as error:
+                self._texts[id(rule)] = Skipped("", _describe(error))
+        text = self._texts[id(rule)]
+        if isinstance(text, Skipped):
+            raise unsupported_error(text.reason, "")
+        return text
+
+    def _expression(self, rule: SigmaRule) -> Expression:
+        sources = {field: getattr(rule.logsource, name) for name, field in self._log_source.items()}
+        tests = [equals_text(field, source) for field, source in sources.items() if source]
+        for one in self._filters:
+            one.apply_on_rule(rule)
+        self._pipeline.apply(rule)
+        detection = convert_detection(rule)
+        return combine(And, [*tests, *(detection.args if isinstance(detection, And) else (detection,))])
+
+
+def _labels(rule: Rule) -> dict[str, str]:
+    level = rule.level.name.lower() if rule.level else None
+    tags = ",".join(map(str, rule.tags))
+    labels = {"id": rule.id, "title": rule.title, "level": level, "tags": tags, "author": rule.author}
+    return {name: str(label) for name, label in labels.items() if label}
+
+
+def _load_pipelines(names: Sequence[str]) -> ProcessingPipeline:
+    if not names:
+        return ProcessingPipeline()
+    plugins = InstalledSigmaPlugins.autodiscover(include_backends=False, include_validators=False)
+    try:
+        return plugins.get_pipeline_resolver().resolve(list(names))
+    except Exception as error:
+        raise TocsinError(
+            f"cannot load the pipelines: {_describe(error)}; pass a pipeline file, or the name of an installed "
+            f"pipeline ({', '.join(sorted(plugins.pipelines)) or 'there is none'})"
+        ) from error
+
+
+def _describe(error: Exception) -> str:
+    """Return an error's message on one line."""
+    if isinstance(error, TocsinError):
+        return str(getattr(error, "message", error))
+    message = f"{' '.join(str(error).split()):.300}"
+    return message if isinstance(error, SigmaError) else f"it is not valid Sigma: {message}"

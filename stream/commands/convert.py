@@ -1,0 +1,118 @@
+"""``tocsin convert``: turn the rules of other systems into subscription records."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, TypeVar
+
+import msgspec
+import typer
+
+from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.stream.commands.support.json_lines import open_lines
+from tocsin.stream.commands.support.options import ConfigOption, SetOption, load, print_message, printable, write_line
+from tocsin.stream.common.console import console
+from tocsin.stream.common.exit_codes import FAILURE
+from tocsin.stream.common.text_files import decode_text, read_document
+from tocsin.stream.common.wording import format_count
+
+if TYPE_CHECKING:
+    from tocsin.schemas.imports.sigma.rule_set import Converted
+    from tocsin.schemas.limits import Limits
+
+Item = TypeVar("Item")
+
+
+def convert_sigma(
+    context: typer.Context,
+    paths: Annotated[
+        list[str],
+        typer.Argument(metavar="PATH...", help="Sigma files, or folders to search for .yml and .yaml; - for stdin."),
+    ],
+    pipelines: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--pipeline", metavar="NAME", help="An installed pySigma pipeline or a pipeline file. Repeatable."
+        ),
+    ] = None,
+    log_source: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="PART=FIELD",
+            help="Apply a rule only if this event field equals its product, category or service. Repeatable.",
+        ),
+    ] = None,
+    config: ConfigOption = None,
+    overrides: SetOption = None,
+) -> None:
+    """Convert Sigma rules to subscription records, one JSON line each, for 'tocsin index import'.
+
+    A rule that cannot be converted is listed on stderr with its reason. The others are still written, and the exit
+    code is 1.
+    """
+    from tocsin.schemas.imports.sigma.records import create_rule_set
+
+    limits = load(context, config, overrides).limits
+    rules = create_rule_set(pipelines or [], dict(map(_split_log_source, log_source or [])))
+    from tocsin.schemas.imports.sigma.rule_set import Converted, Skipped
+
+    files = list(dict.fromkeys(file for path in paths for file in _find_files(path)))
+    unread = []
+    for file in _track(files, "reading", len(files)):
+        try:
+            with open_lines(file) as lines:
+                rules.add(file, decode_text(read_document(iter(lambda: lines.read(2**20), b""), "it"), "it"))
+        except TocsinError as error:
+            unread.append(Skipped(file, str(error)))
+    converted, skipped = 0, unread
+    for result in _track(rules.convert(), "converting", len(rules)):
+        if not isinstance(result, Converted):
+            skipped.append(result)
+        elif (problem := _find_problem(result, limits)) is not None:
+            skipped.append(Skipped(result.place, problem))
+        else:
+            write_line(msgspec.json.encode({"id": result.id, **result.record}))
+            converted += 1
+    for place, reason in skipped:
+        print_message(printable(f"skipped {place}: {reason}"))
+    if not converted and not skipped:
+        raise TocsinError("the input has no Sigma rules; pass .yml files, or a folder that contains some")
+    print_message(f"converted {format_count(converted, 'rule')}" + f", skipped {len(skipped):,}" * bool(skipped))
+    if skipped:
+        raise typer.Exit(FAILURE)
+
+
+def _split_log_source(option: str) -> tuple[str, str]:
+    part, _, field = option.partition("=")
+    if not field:
+        raise typer.BadParameter("write PART=FIELD, such as product=event.module", param_hint="--log-source")
+    return part, field
+
+
+def _find_files(path: str) -> list[str]:
+    if path == "-" or not Path(path).is_dir():
+        return [path]
+    found = (file for file in Path(path).rglob("*") if file.suffix.lower() in (".yml", ".yaml") and file.is_file())
+    return sorted(str(file) for file in found if not any(part[0] == "." for part in file.relative_to(path).parts))
+
+
+def _find_problem(result: Converted, limits: Limits) -> str | None:
+    """Return the reason for which the job would reject a record, if there is one."""
+    from tocsin.schemas.codecs.json_codec import decode_id, decode_subscription
+
+    try:
+        decode_subscription(decode_id(result.id.encode(), limits), msgspec.json.encode(result.record), limits)
+    except ValidationError as error:
+        return error.message
+    return None
+
+
+def _track(items: Iterable[Item], title: str, total: int) -> Iterator[Item]:
+    """Yield the items, with a progress bar if stderr is a terminal that stdout does not write to."""
+    from rich.progress import Progress
+
+    is_hidden = not sys.stderr.isatty() or sys.stdout.isatty()
+    with Progress(console=console(stderr=True), transient=True, redirect_stdout=False, disable=is_hidden) as bar:
+        yield from bar.track(items, total, description=title)

@@ -1,0 +1,93 @@
+"""Compare imported query strings with Lucene's own parsers and its Monitor.
+
+    python -m tests.lucene.run --queries 5000
+
+Needs a JDK, and downloads Lucene from Maven Central on the first run. Exits with 1 if an answer differs, or if Tocsin
+accepts a query that Lucene rejects, or rejects one for a reason that docs/importing.md does not give.
+"""
+
+import argparse
+import json
+import subprocess
+import sys
+from collections import Counter
+from os import pathsep
+from pathlib import Path
+
+import tocsin
+from tests.lucene.cases import MAPPING, draw_event, draw_query
+from tocsin.stream.jvm import jars
+from tocsin.stream.jvm.java import java_executable
+
+CHECKSUMS = {
+    "analysis-common": "8dfda34e75bc53906a611bae1b5870b38fd5aa3779a390565da40aa71e98d5d9",
+    "core": "cb7a9b121bce4ce054ab690ab43ac13ee11ae516d6cef67650130066beee7c9b",
+    "memory": "3ed0343383ae05a27adba87a841856a7c4ff230ae6d3c388d21e49e03c0524de",
+    "monitor": "7d5b948b1cf77c3f50ecbdaaa86047b2f68cf7b3e21e68e1eaab62e7b7c6a704",
+    "queries": "b3787d26fcadf362f3be77aa4da42ad41e1cf5bf49f040eee731ea95d28acd5a",
+    "queryparser": "63e3f7d0cd7a08975d0cba31d2898de7fa00dc9f3677e37820f4413824538898",
+}
+JARS = [jars.Jar("org.apache.lucene", f"lucene-{name}", "9.11.1", checksum) for name, checksum in CHECKSUMS.items()]
+
+REASONS = {
+    "fuzzy matching": "fuzziness",
+    "slop": "slop",
+    "minimum_should_match": "a minimum above the number of clauses",
+    "no value can satisfy": "an empty range",
+    "of the expression": "regular expression syntax",
+    "mapping has no field": "an unmapped field",
+    "is not a field name": "an unmapped field",
+}
+"""The documented reasons to reject a valid query, by a part of their message."""
+
+
+def ask_lucene(queries, events):
+    """Return the numbers of the queries that Lucene rejects, and of those that each event matches."""
+    jackson = [jar for jar in jars.broker_jars() if jar.name.startswith("jackson-")]
+    class_path = pathsep.join(map(str, [*jars._fetch(JARS, None), *jackson]))
+    command = [java_executable(), "-XX:TieredStopAtLevel=1", "-cp", class_path, Path(__file__).with_name("Judge.java")]
+    request = json.dumps({"queries": queries, "events": events})
+    answer = json.loads(subprocess.run(command, input=request, stdout=subprocess.PIPE, text=True, check=True).stdout)
+    return set(answer["rejected"]), list(map(set, answer["matches"]))
+
+
+def compare(queries, events):
+    """Return the counts of a comparison, and each difference, the shortest first."""
+    invalid, expected = ask_lucene(queries, events)
+    counts, differences, accepted = Counter(), [], {}
+    for number, query in enumerate(queries):
+        try:
+            accepted[str(number)] = tocsin.format_filter(tocsin.from_bool_query(query, MAPPING, strict=True))
+        except tocsin.ValidationError as error:
+            reason = next((reason for part, reason in REASONS.items() if part in error.message), None)
+            counts["rejected by both" if number in invalid else f"rejected for {reason}"] += 1
+            if reason is None and number not in invalid:
+                differences.append(f"only Tocsin rejects {json.dumps(query)}: {error}")
+    matcher = tocsin.Matcher()
+    matcher.add_many(accepted)
+    found = [{int(match.id) for match in matches} for matches in matcher.match_many(events)]
+    for number in map(int, accepted):
+        counts.update(queries=1, pairs=len(events), matches=sum(number in matches for matches in found))
+        wrong = [event for event, a, b in zip(events, found, expected, strict=True) if (number in a) != (number in b)]
+        if number in invalid:
+            differences.append(f"only Lucene rejects {json.dumps(queries[number])}")
+        elif wrong:
+            differences.append(f"{json.dumps(queries[number])} as {accepted[str(number)]} differs on {wrong[0]}")
+    return counts, sorted(differences, key=len)
+
+
+def main():
+    parser = argparse.ArgumentParser(description="Compare imported query strings with Lucene.")
+    parser.add_argument("--queries", type=int, default=5000)
+    parser.add_argument("--events", type=int, default=100)
+    parser.add_argument("--seed", type=int, default=0, help="seed of the first query and the first event")
+    options = parser.parse_args()
+    queries = [draw_query(options.seed + number) for number in range(options.queries)]
+    counts, differences = compare(queries, [draw_event(options.seed + number) for number in range(options.events)])
+    print(*differences[:20], sep="\n")
+    print(*(f"{count:,} {name}" for name, count in counts.items()), f"{len(differences):,} differences", sep=", ")
+    return 1 if differences else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

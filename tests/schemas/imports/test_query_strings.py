@@ -1,0 +1,194 @@
+"""Query strings, and the mapping options that change what a query matches. ``make lucene`` tests the syntax widely."""
+
+import json
+import time
+import warnings
+
+import pytest
+
+from tocsin import AmbiguousQueryWarning, ValidationError, format_filter, from_bool_query
+from tocsin.index.reference import oracle
+from tocsin.schemas.codecs.json_codec import decode_event
+
+FIELDS = {
+    "t": {"type": "text"},
+    "u": {"type": "text"},
+    "k": {"type": "keyword"},
+    "n": {"type": "long"},
+    "at": {"type": "date"},
+    "ip": {"type": "ip"},
+    "split": {"type": "keyword", "split_queries_on_whitespace": True},
+    "fixed": {"type": "constant_keyword", "value": "nginx"},
+    "meta": {"type": "flattened"},
+    "user": {"properties": {"name": {"type": "keyword"}, "note": {"type": "text", "index": False}}},
+    "raw": {"type": "object", "enabled": False},
+    "loose": {"dynamic": False, "properties": {"id": {"type": "long"}}},
+    "lines": {"type": "nested", "properties": {"part": {"type": "keyword"}}},
+}
+MAPPING = {"properties": FIELDS}
+
+
+def classic(text, **options):
+    return {"query_string": {"query": text, **options}}
+
+
+def simple(text, **options):
+    return {"simple_query_string": {"query": text, **options}}
+
+
+def multi(text, **options):
+    return {"multi_match": {"query": text, "fields": ["t", "u"], **options}}
+
+
+def matching(tree, events):
+    return [event for event in events if oracle.matches(tree, decode_event(json.dumps(event).encode()))]
+
+
+@pytest.mark.parametrize(
+    ("query", "expected"),
+    [
+        (classic("t:(red fox) -k:Owl"), "t has any ('red', 'fox') and not k = 'Owl'"),
+        (classic("red fox", default_field="t", default_operator="AND"), "t has all ('red', 'fox')"),
+        (classic("t:a AND t:b OR t:c"), "t has all ('a', 'b') and (true or t has any ('c'))"),
+        (classic("k:(open shut)"), "k = 'open shut'"),
+        (classic('t:"Disk full"^2'), "t has all ('disk full'^2)"),
+        (classic("n:{1 TO 5] && n:>=2"), "1 < to_number(n) <= 5 and to_number(n) >= 2"),
+        (classic("t:Fl* k:Fl?"), "words(t) starts with 'fl' or k glob 'Fl?'"),
+        (classic("NOT _exists_:k"), "not k exists"),
+        (classic("*"), "true"),
+        (classic("  "), "false"),
+        (classic("a:b", fields=["k"], escape=True), "k = 'a:b'"),
+        (classic("red", fields=["t^3", "k"]), "t has any ('red'^3) or k = 'red'"),
+        (classic("t:Web-serv*", analyze_wildcard=True), "t has any ('web') or words(t) starts with 'serv'"),
+        (simple("a | b + c", fields=["t"]), "t has any ('a', 'b') and t has any ('c')"),
+        (simple("a|b", fields=["k"], flags="AND|PREFIX"), "k = 'a|b'"),
+        (multi("red fo", type="phrase_prefix"), "t has all prefix ('red fo') or u has all prefix ('red fo')"),
+        (multi("!", zero_terms_query="all"), "true"),
+    ],
+)
+def test_a_query_becomes_the_expected_filter(query, expected):
+    assert format_filter(from_bool_query(query, MAPPING, strict=True)) == expected
+
+
+APART, TOGETHER = {"t": "red", "u": "fox"}, {"u": "fox, red"}
+
+
+@pytest.mark.parametrize(
+    ("query", "met", "missed"),
+    [
+        (classic("404"), [{"n": 404}, {"t": "a 404"}, {"k": "404"}, {"meta": {"x": 404}}], [{"other": 404}]),
+        (classic("now"), [{"t": "buy now"}], [{"user": {"note": "now"}}, {"lines": {"part": "now"}}]),
+        (classic(r"user.\*:kim"), [{"user": {"name": "kim"}}], [{"k": "kim"}]),
+        (classic("n:many OR k:x", lenient=True), [{"k": "x"}], [{"n": "many"}]),
+        (classic('ip:"10.0.0.0/8"'), [{"ip": "10.1.2.3"}], [{"ip": "11.0.0.1"}]),
+        (classic("at:2026-03-01", time_zone="+09:00"), [{"at": "2026-02-28T15:00Z"}], [{"at": "2026-03-01T15:00Z"}]),
+        (classic("a b c^2", fields=["t"], minimum_should_match=2), [{"t": "c a"}], [{"t": "c"}]),
+        (classic("a b c", fields=["t^2"], minimum_should_match=2), [{"t": "c a"}], [{"t": "c"}]),
+        (simple("red -fox", fields=["t"]), [{"t": "red fox"}, {"t": "owl"}], [{"t": "fox"}]),
+        (multi("red fox", operator="and"), [TOGETHER], [APART]),
+        (multi("red fox", operator="and", type="cross_fields"), [TOGETHER, APART], [{"t": "red"}]),
+        (multi("red fox owl", minimum_should_match=2), [TOGETHER], [APART]),
+        (multi("red fo", operator="and", type="bool_prefix"), [TOGETHER], [{"t": "redder fox"}]),
+        ({"match": {"split": "A b"}}, [{"split": "A"}], [{"split": "A b"}, {"split": "a"}]),
+        ({"match": {"k": {"query": "Web-01", "analyzer": "standard"}}}, [{"k": "web"}], [{"k": "Web-01"}]),
+        ({"term": {"fixed": "nginx"}}, [{"n": 1}, {"fixed": "nginx"}], [{"fixed": "other"}]),
+        ({"term": {"fixed": "other"}}, [], [{"n": 1}]),
+        (classic("fixed:ng* AND _exists_:fixed AND fixed:[a TO z] AND fixed:/n.*/ AND fixed:*x"), [{"n": 1}], []),
+        ({"exists": {"field": "user"}}, [{"user": {"name": "x"}}], [{"user": {"note": "x"}}]),
+        ({"exists": {"field": "loose"}}, [{"loose": {"id": 1}}], [{"loose": {"other": 1}}]),
+        ({"range": {"at": {"gte": "2015-01-01"}}}, [{"at": "2015-01"}, {"at": "2015"}], [{"at": "2014-12-31T23"}]),
+        ({"range": {"at": {"lt": "2000-01-01"}}}, [{"at": "1999"}, {"at": "86400000"}], [{"at": "2015"}]),
+    ],
+)
+def test_a_mapped_query_keeps_its_meaning(query, met, missed):
+    assert matching(from_bool_query(query, MAPPING, strict=True), met + missed) == met
+
+
+@pytest.mark.parametrize(
+    ("query", "met", "missed"),
+    [
+        (classic("status:404 AND ok:true"), [{"status": 404, "ok": True}], [{"status": 40, "ok": True}]),
+        (classic("n:[9 TO 10]", time_zone="UTC"), [{"n": 9.5}], [{"n": 11}]),
+        (classic("timeout AND -retry"), [{"a": {"b": "Timeout!"}}], [{"a": "timeout", "b": "retry"}]),
+        (classic("host.keyword:web-01"), [{"host": "web-01"}], [{"host": "web-02"}]),
+    ],
+)
+def test_a_query_string_without_a_mapping_needs_no_guess(query, met, missed):
+    assert matching(from_bool_query(query, strict=True), met + missed) == met
+
+
+def with_settings(settings):
+    return {"logs": {"settings": settings, "mappings": MAPPING}}
+
+
+ENGLISH = {"analysis": {"analyzer": {"default": {"type": "english"}}}}
+
+
+@pytest.mark.parametrize(
+    ("query", "mapping", "message", "met"),
+    [
+        ({"match": {"host": "web-01"}}, None, "separate words", {"host": "web-02"}),
+        (classic("path:*api*"), None, "pass a mapping", {"path": "/api/x"}),
+        (classic("red fox", default_operator="and"), None, "in one field", APART),
+        (classic("k:x and n:1"), MAPPING, "write the operator as AND", {"k": "x"}),
+        ({"match": {"t": "run"}}, with_settings({"index": ENGLISH}), "analyzer 'default'", {"t": "run"}),
+        (classic("t:a"), with_settings({"index.analysis.analyzer.default_search.type": "stop"}), "search", {"t": "a"}),
+        ({"match": {"t": "🔥"}}, MAPPING, "emoji", {"t": "on 🔥"}),
+        ({"match_phrase": {"t": "on 🔥"}}, MAPPING, "emoji", {"t": "on 🔥"}),
+        ({"term": {"t": "🔥"}}, MAPPING, "emoji", None),
+        ({"match": {"t": "น้ำท่วม"}}, MAPPING, "each character", {"t": "น้ำท่วม"}),
+        ({"exists": {"field": "user.note"}}, MAPPING, "not indexed", None),
+        ({"exists": {"field": "raw"}}, MAPPING, "not indexed", None),
+    ],
+)
+def test_a_query_that_may_differ_warns_and_strict_rejects_it(query, mapping, message, met):
+    with pytest.warns(AmbiguousQueryWarning, match=message):
+        tree = from_bool_query(query, mapping)
+    events = [{"user": {"note": "x"}, "raw": {"a": 1}}, *([met] if met else [])]
+    assert matching(tree, events) == events[1:]
+    with pytest.raises(ValidationError, match=message):
+        from_bool_query(query, mapping, strict=True)
+
+
+def test_settings_that_change_nothing_give_no_warning_and_name_the_default_fields():
+    analysis = {"analyzer": {"default": {"type": "standard"}, "unused": {"type": "english"}}}
+    mapping = with_settings({"analysis": analysis, "index.query.default_field": ["t"]})
+    assert format_filter(from_bool_query(classic("red"), mapping, strict=True)) == "t has any ('red')"
+
+
+@pytest.mark.parametrize(
+    ("query", "message"),
+    [
+        (classic("t:quikc~"), "fuzzy"),
+        (simple("quikc~1"), "fuzzy"),
+        (multi("quikc", fuzziness="AUTO"), "fuzziness"),
+        (classic("t:(a"), r"'\(' at character 3 .* is not closed"),
+        (classic("t:a AND"), "the end of the query string"),
+        (classic('t:"a'), "complete"),
+        (classic("n:many", fields=["k"]), "not a number"),
+        (classic("at:>now-1h", lenient=True), "date math"),
+        (classic("a", analyzer="english"), "standard"),
+        (classic("a", quote_field_suffix=".exact"), "quote_field_suffix"),
+        (classic("a", fields=["t^x"]), "number"),
+        (simple("a", flags="XOR"), "flags"),
+    ],
+)
+def test_a_query_whose_meaning_would_change_is_rejected(query, message):
+    with pytest.raises(ValidationError, match=message) as caught:
+        from_bool_query(query, MAPPING)
+    assert caught.value.code == "import.unsupported"
+
+
+@pytest.mark.parametrize("make", [classic, simple])
+@pytest.mark.parametrize("piece", ["(", "(a", '"', "\\", "/", "[", '["\\', "a|b+", "-", "~", "a:", "1."])
+def test_a_long_repetitive_query_is_answered_in_linear_time(make, piece):
+    began = time.process_time()
+    with warnings.catch_warnings(action="ignore"):
+        try:
+            from_bool_query(make(piece * (30_000 // len(piece)), fields=["k"]), MAPPING)
+        except ValidationError as error:
+            code = error.code
+        else:
+            code = "accepted"
+    assert code in ("accepted", "import.unsupported", "expression.too_deep", "expression.too_many_leaves")
+    assert time.process_time() - began < 10
