@@ -118,7 +118,7 @@ def from_subscription_record(record: records.Subscription) -> Subscription:
         as_time(record.not_after),
         dict(record.labels),
         record.topic,
-        None if record.alert is None else format_policy(record.alert),
+        alert=None if record.alert is None else format_policy(record.alert),
     )
 
 

@@ -171,7 +171,7 @@ class Matcher:
             The subscription is invalid, or the engine cannot express it. The matcher is unchanged.
         """
         self._check_writable()
-        given = Subscription(id, filter, priority, mode, threshold, not_before, not_after, labels, None, alert)  # type: ignore[arg-type]
+        given = Subscription(id, filter, priority, mode, threshold, not_before, not_after, labels, alert=alert)  # type: ignore[arg-type]
         record = self._validate(given)
         with delay_fork(), self._lock:
             self._index.put([record])

@@ -11,7 +11,13 @@ from tocsin.schemas.records import AlertStatus, Mode
 from tocsin.schemas.values import Value
 
 
-class Subscription(msgspec.Struct, frozen=True):
+class _KeywordFields(msgspec.Struct, frozen=True, kw_only=True):
+    """Fields of `Subscription` that come last, so that the fields of its subclasses keep their positions."""
+
+    alert: dict[str, Any] | None = None
+
+
+class Subscription(_KeywordFields, frozen=True):
     """A subscription with its filter as text: the arguments of `Matcher.add`, and the topic that a job writes to."""
 
     id: str
@@ -23,7 +29,6 @@ class Subscription(msgspec.Struct, frozen=True):
     not_after: datetime | None = None
     labels: dict[str, str] = {}
     topic: str | None = None
-    alert: dict[str, Any] | None = None
 
 
 class Match(msgspec.Struct, frozen=True):
