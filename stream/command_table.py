@@ -108,6 +108,7 @@ _add(
     CLIENT_PANEL,
     "tocsin subscribe late-jfk \"origin = 'JFK' and dep_delay > 60 and not carrier in ('UA', 'AA')\" --label desk=ops",
     "tocsin subscribe late-jfk @filter.txt --priority 2 --not-after 2026-12-31T23:59:59Z --wait",
+    'tocsin subscribe hot "load > 90" --per host --on-change --for 5m --resolved',
 )
 _add(unsubscribe, CLIENT_PANEL, "tocsin unsubscribe late-jfk")
 _add(
@@ -134,6 +135,7 @@ _add(
     INSPECT_PANEL,
     "tocsin preview \"origin = 'JFK' and dep_delay > 60\"",
     "tocsin preview @filter.txt flights.jsonl --sample 10000 --json | jq .match_rate",
+    'tocsin preview "dep_delay > 60" --per origin --cooldown 10m',
 )
 _add(
     explain,

@@ -5,8 +5,10 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Protocol, TypeVar, cast
 
+import msgspec
 import numpy as np
 
 from tocsin.schemas.errors import TocsinError
@@ -58,11 +60,23 @@ def iterate_subscriptions(subscriptions: Iterable[Item] | Mapping[str, Any] | Ta
     return map(_subscription_pair, rows) if is_table(subscriptions) else rows
 
 
+def read_policy_cell(cell: Any) -> Any:
+    """Return the field ``alert`` for a struct or a JSON text. An invalid cell is left for the validation to reject."""
+    if isinstance(cell, str):
+        with suppress(ValueError, msgspec.DecodeError, RecursionError):
+            return msgspec.json.decode(cell)
+    if isinstance(cell, dict) and isinstance(count := cell.get("count"), float) and count.is_integer():
+        return cell | {"count": int(count)}  # pandas turns integers into floats if other rows have none
+    return cell
+
+
 def _subscription_pair(row: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
     if "id" not in row:
         raise TocsinError(f"the table of subscriptions has no column 'id'; it has {', '.join(row)!r:.200}")
     # pandas fills an empty cell with NaN.
     fields = {name: cell for name, cell in row.items() if not (isinstance(cell, float | np.floating) and cell != cell)}
+    if "alert" in fields:
+        fields["alert"] = read_policy_cell(fields["alert"])
     id_ = fields.pop("id", "")
     return str(id_) if isinstance(id_, int | np.integer) else id_, fields
 

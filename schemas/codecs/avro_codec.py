@@ -129,6 +129,9 @@ class AvroSubscriptionDecoder:
             members = msgspec.convert(record, _Subscription)
         except msgspec.ValidationError as error:
             raise subscription_error(error, record) from None
+        if members.alert is not None:
+            message = "an Avro subscription cannot have an alert policy; use subscriptions.format = json"
+            raise ValidationError("subscription.unknown_member", message, "$.alert")
         tree = None if members.expression is None else _decode_tree(members.expression.encode(), limits)
         return to_subscription(id, members, tree, limits)
 

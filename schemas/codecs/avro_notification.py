@@ -18,16 +18,21 @@ from tocsin.schemas.codecs.avro_schemas import AvroReader, bundled_schema, reade
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP, event_ref
 from tocsin.schemas.codecs.registry.framing import PREFIX_BYTES, has_prefix
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.records import AlertDetails
 from tocsin.schemas.values import SCORE_SCALE
 
 Emit = Literal["match", "event"]
 
 SCHEMA_FILES: dict[Emit, str] = {"match": "notification.avsc", "event": "event_notification.avsc"}
 
+ALERT_HEADER = "tocsin.alert"
+"""The header that holds the field ``alert`` as JSON, because the schemas have no such field."""
+
 NULL, PRESENT, END = b"\0", b"\2", b"\0"
 """The branches of a union with null, and the end of an array or map."""
 
 _double = struct.Struct("<d").pack
+_decode_alert = msgspec.json.Decoder(AlertDetails).decode
 _decode_labels = msgspec.json.Decoder(dict[str, str]).decode
 
 
@@ -67,10 +72,11 @@ class AvroNotificationEncoder:
         return b"".join((self._prefix, event, _block(items), _optional(body)))
 
 
-def notification_as_json(value: bytes) -> bytes:
+def notification_as_json(value: bytes, alert: bytes | None = None) -> bytes:
     """Convert an Avro notification, with or without a registry prefix, to JSON. Return any other record unchanged.
 
     The first byte tells them apart: a notification starts with the length of a non-empty string, never with 0 or ``{``.
+    ``alert`` is the value of the record's `ALERT_HEADER`; one that the job cannot have written is ignored.
     """
     if value.startswith(b"{"):
         return value
@@ -80,7 +86,12 @@ def notification_as_json(value: bytes) -> bytes:
             event, body = record["event"], record.pop("event_body")
             time = NO_TIMESTAMP if event["time"] is None else event["time"]
             record["event"] = event_ref(event["topic"], event["partition"], event["offset"], event["key"], time)
-            return msgspec.json.encode(record if body is None else record | {"event_body": msgspec.Raw(body)})
+            if body is not None:
+                record["event_body"] = msgspec.Raw(body)
+            if alert is not None:
+                with suppress(ValueError, msgspec.DecodeError, RecursionError):
+                    record["alert"] = _decode_alert(alert)
+            return msgspec.json.encode(record)
     return value
 
 

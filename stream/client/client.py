@@ -31,7 +31,7 @@ from tocsin.stream.client.reader import TopicReader, read_topic
 from tocsin.stream.client.replay import replay
 from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay
 from tocsin.stream.client.sender import Sender
-from tocsin.stream.client.streams import Stream, decode_matches
+from tocsin.stream.client.streams import Stream, decode_matches, read_as_json
 from tocsin.stream.config.settings import Settings, load_settings
 from tocsin.stream.counts.store import MatchCount, match_counts, top_matches
 
@@ -99,6 +99,7 @@ class Client(Closeable):
         not_after: datetime | None = None,
         labels: Mapping[str, str] | None = None,
         topic: str | None = None,
+        alert: Mapping[str, Any] | None = None,
         wait: bool = False,
         timeout: float = WAIT_SECONDS,
     ) -> Receipt:
@@ -106,7 +107,7 @@ class Client(Closeable):
 
         Parameters
         ----------
-        id, priority, mode, threshold, not_before, not_after, labels
+        id, priority, mode, threshold, not_before, not_after, labels, alert
             As in `Matcher.add`.
         filter
             A filter, a mapping with the fields of a JSON subscription record, or such a record as bytes.
@@ -124,7 +125,9 @@ class Client(Closeable):
         """
         encoding.require_json(self.settings.subscriptions.format)
         options = {"priority": priority, "mode": mode, "threshold": threshold, "labels": labels, "topic": topic}
-        value = encoding.subscription_value(filter, options | {"not_before": not_before, "not_after": not_after})
+        value = encoding.subscription_value(
+            filter, options | {"not_before": not_before, "not_after": not_after, "alert": alert}
+        )
         encoding.check_subscription(id, value, self.settings, partial(_warn, id))
         return self._write(id, value, timeout if wait else None)
 
@@ -256,7 +259,8 @@ class Client(Closeable):
         """
 
         def decode(record: Message) -> list[Notification]:
-            return [one for one in decode_matches(record.value()) or () if subscription in (None, one.subscription)]
+            matches = decode_matches(read_as_json(record)) or ()
+            return [one for one in matches if subscription in (None, one.subscription)]
 
         return Stream(self.notification_reader(topic, from_beginning, subscription is not None), decode, timeout)
 

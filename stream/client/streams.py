@@ -11,11 +11,11 @@ from typing import Generic, Self, TypeVar
 import msgspec
 from confluent_kafka import Message
 
-from tocsin.schemas.codecs.avro_notification import notification_as_json
+from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, notification_as_json
 from tocsin.schemas.codecs.notification_codec import decode_event_notification, decode_notification
-from tocsin.schemas.records import Notification
+from tocsin.schemas.records import AlertDetails, Notification
 from tocsin.stream.client.closeable import Closeable
-from tocsin.stream.client.reader import POLL_SECONDS, TopicReader
+from tocsin.stream.client.reader import POLL_SECONDS, TopicReader, headers_of
 
 Item = TypeVar("Item")
 
@@ -69,6 +69,18 @@ class Stream(Closeable, Generic[Item]):
         self._reader.close()
 
 
+def read_as_json(record: Message) -> bytes:
+    """Return a notification as JSON, whatever its format. Any other record's value is returned unchanged."""
+    value = record.value() or b""
+    return value if value.startswith(b"{") else notification_as_json(value, dict(headers_of(record)).get(ALERT_HEADER))
+
+
+def format_alert(alert: AlertDetails) -> str:
+    """Return an alert's status and key, such as ``firing host=a``."""
+    key = (f"{name}={','.join(map(str, values)) or '(absent)'}" for name, values in alert.key.items())
+    return " ".join((alert.status, *key))
+
+
 def decode_matches(value: bytes | None) -> list[Notification] | None:
     """Return the matches in a notification of any format and either ``job.emit``; None if it is not a notification."""
     value = notification_as_json(value or b"{}")
@@ -78,7 +90,7 @@ def decode_matches(value: bytes | None) -> list[Notification] | None:
     with contextlib.suppress(*invalid):
         whole = decode_event_notification(value)
         return [
-            Notification(match.subscription, match.score, rank, whole.event, match.labels, whole.event_body)
-            for rank, match in enumerate(whole.matches, 1)
+            Notification(one.subscription, one.score, rank, whole.event, one.labels, whole.event_body, whole.alert)
+            for rank, one in enumerate(whole.matches, 1 if whole.alert is msgspec.UNSET else 0)
         ]
     return None

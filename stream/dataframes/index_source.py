@@ -16,6 +16,7 @@ from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.search.reader import Snapshot
+from tocsin.index.segments.manifest import latest
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
 
 if TYPE_CHECKING:
@@ -40,17 +41,28 @@ class IndexSource:
         The content of each file of a copy, by relative path. It is empty for a directory and for an artifact.
     is_artifact
         Whether the copy is the session's artifact with this name.
+    policies
+        The number of subscriptions that had an alert policy when the source was created.
     """
 
     name: str
     files: dict[str, bytes] = field(default_factory=dict, compare=False, repr=False)
     is_artifact: bool = False
+    policies: int = 0
 
     @classmethod
     def of(cls, subscriptions: Matcher | AnyPath) -> IndexSource:
         """Copy a matcher, or check a directory so that a wrong one fails on the driver."""
         if isinstance(subscriptions, Matcher):
-            return cls(uuid.uuid4().hex, pack(subscriptions.save))
+            policies = 0
+
+            def save(folder: AnyPath) -> None:
+                nonlocal policies
+                subscriptions.save(folder)
+                policies = _count_policies(folder)
+
+            files = pack(save)
+            return cls(uuid.uuid4().hex, files, policies=policies)
         if not isinstance(subscriptions, str | PathLike):
             raise TypeError(
                 f"subscriptions must be a Spark DataFrame, a tocsin.Matcher or an index directory, not "
@@ -59,7 +71,7 @@ class IndexSource:
         root = IndexDirectory.of(subscriptions).root
         address = str(root.absolute() if isinstance(root, Path) else root)  # executors run in other folders
         IndexLoader(address).load()
-        return cls(address)
+        return cls(address, policies=_count_policies(address))
 
     def for_session(self, spark: SparkSession) -> IndexSource:
         """Upload a copy that is too large for a query of Spark Connect, and return the source that refers to it."""
@@ -75,6 +87,10 @@ class IndexSource:
     def open(self) -> Snapshot:
         """Return the copy, or the latest version of the directory."""
         return _open_copy(self) if self.files or self.is_artifact else _loader(self.name).load().snapshot()
+
+
+def _count_policies(directory: AnyPath) -> int:
+    return sum(entry.alive for entry in latest(directory).segments if entry.segment.alerts)
 
 
 @lru_cache(OPEN_INDEXES)

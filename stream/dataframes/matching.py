@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator, Sequence
 
 import pyarrow as pa
@@ -37,6 +38,8 @@ def match(
 
     ``matches`` is an array of ``(subscription, score, labels)``, by descending score and then ascending id. For an
     invalid event it is empty, and ``match_error`` holds the ``(code, message)`` that a dead letter would have.
+
+    Alert policies are not applied, and cause a warning. Their subscriptions match like any others.
 
     Parameters
     ----------
@@ -78,7 +81,14 @@ def match(
     limit = to_top(top)
     if isinstance(subscriptions, DataFrame):
         subscriptions = build_matcher(subscriptions, limits, on_error)
-    matcher = RowMatcher(IndexSource.of(subscriptions).for_session(events.sparkSession), limit, limits, analyser())
+    source = IndexSource.of(subscriptions)
+    if source.policies:
+        warnings.warn(
+            f"tocsin.spark.match does not apply alert policies, so it returns every match of the subscriptions that "
+            f"have one ({source.policies:,}); to apply them, use the job or tocsin.Matcher.notify",
+            stacklevel=2,
+        )
+    matcher = RowMatcher(source.for_session(events.sparkSession), limit, limits, analyser())
 
     def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array]]) -> Iterator[pa.Array]:
         return matcher.match_batches(batches)

@@ -10,6 +10,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as sf
 
 from tocsin.index.api.matcher import Matcher
+from tocsin.index.api.tables import read_policy_cell
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import Limits
 from tocsin.stream.dataframes.event_columns import JSON_OPTIONS, require_distinct
@@ -17,7 +18,7 @@ from tocsin.stream.dataframes.event_columns import JSON_OPTIONS, require_distinc
 ErrorHandler = Callable[[str, ValidationError], object]
 
 CONDITIONS = ("filter", "event_pattern", "bool_query")
-FIELDS = (*CONDITIONS, "dialect", "priority", "mode", "threshold", "not_before", "not_after", "labels")
+FIELDS = (*CONDITIONS, "dialect", "priority", "mode", "threshold", "not_before", "not_after", "labels", "alert")
 """The fields of a subscription record that can be columns."""
 
 _decode_body = msgspec.json.Decoder(dict[str, Any]).decode
@@ -32,7 +33,7 @@ def build_matcher(subscriptions: DataFrame, limits: Limits, on_error: ErrorHandl
             raise TocsinError(f"several subscriptions have the id {id_!r:.80}; keep one row for each id")
         seen.add(id_)
         try:
-            matcher.add_many([(id_, body)])
+            matcher.add_many([(id_, body | {"alert": read_policy_cell(body.get("alert"))})])
         except ValidationError as error:
             if on_error is None:
                 raise

@@ -13,6 +13,7 @@ from tocsin.index.logic.constant_core import constant_core
 from tocsin.index.tools.attribute_problems import AttributeProblem, tested_attributes
 from tocsin.index.tools.preview import PredicateCounts, preview_filter
 from tocsin.schemas.records import Event, Subscription
+from tocsin.stream.sampling.policy_preview import PolicyPreview, find_policy_problems, preview_policy
 from tocsin.stream.sampling.recent_events import Sample
 
 
@@ -37,11 +38,18 @@ class PreviewReport(msgspec.Struct, frozen=True):
     predicates: list[PredicateCounts]
     problems: list[AttributeProblem]
     samples: list[SampleMatch]
+    alerts: PolicyPreview | None = None
 
 
 def report_preview(subscription: Subscription, sample: Sample, shown: int, seconds: float = math.inf) -> PreviewReport:
     """Preview a subscription for about ``seconds``, and include the ``shown`` matches with the highest scores."""
-    preview = preview_filter(subscription, sample.events, seconds)
+    policy = subscription.alert
+    preview = preview_filter(subscription, sample.events, seconds if policy is None else seconds * 2 / 3)
+    problems, alerts = {problem.attribute: problem for problem in preview.problems}, None
+    for problem in () if policy is None else find_policy_problems(policy, sample.events[: preview.events]):
+        problems.setdefault(problem.attribute, problem)
+    if policy is not None and sample.history is not None:
+        alerts = preview_policy(subscription, sample.events, sample.history, preview)
     core = constant_core(subscription.expression) if subscription.mode == "all" else None
     best = heapq.nlargest(shown, preview.scores.items(), key=lambda pair: pair[1])
     tested = tested_attributes(subscription.expression)
@@ -55,10 +63,11 @@ def report_preview(subscription: Subscription, sample: Sample, shown: int, secon
         constant=None if core is None else core.truth,
         most_rejecting=None if rejecting is None else rejecting.filter,
         predicates=preview.predicates,
-        problems=preview.problems,
+        problems=list(problems.values()),
         samples=[
             SampleMatch(sample.names[at], score, flat_attributes(sample.events[at], tested)) for at, score in best
         ],
+        alerts=alerts,
     )
 
 

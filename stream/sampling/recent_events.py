@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import heapq
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from operator import itemgetter
+from time import time_ns
 from typing import NamedTuple
 
 from confluent_kafka import Message
@@ -22,17 +26,40 @@ from tocsin.stream.workers.record_headers import is_opaque_cloud_event, with_met
 POLL_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for the next record before the read fails."""
 
+MAX_AHEAD, GRACE = 300_000_000, 5_000_000
+"""In microseconds, as for the job's alerts: how far a timestamp may be ahead, and how far the clock stays behind."""
+
 Ranges = dict[PartitionKey, range]
 """A range of offsets for each partition."""
 
 
+class History(NamedTuple):
+    """A sample as alert policies see it. Times are in microseconds.
+
+    Attributes
+    ----------
+    times
+        Each event's time by its index in the sample, in the job's order: the partitions are merged by time. It omits
+        the events before the period that the sample covers in every partition, where gaps would look like silence.
+    clock
+        The alert clock when the sample was read.
+    """
+
+    times: dict[int, int]
+    clock: int
+
+
 class Sample(NamedTuple):
-    """Sampled events with their raw bodies and display names. ``refused`` counts the invalid records skipped."""
+    """Sampled events with their raw bodies and display names. ``refused`` counts the invalid records skipped.
+
+    Only the latest events of the topics have a ``history``.
+    """
 
     events: list[Event]
     bodies: list[bytes]
     names: list[str]
     refused: int
+    history: History | None = None
 
 
 def sample_of_topic(settings: Settings, size: int) -> Sample:
@@ -40,7 +67,11 @@ def sample_of_topic(settings: Settings, size: int) -> Sample:
     topics = settings.topics.event_topics
     for topic in sorted(set(topics) - connect(settings)):
         raise TocsinError(f"there is no topic {topic} at {settings.kafka.bootstrap_servers}; pass a file of events")
-    return _decode(settings, _latest(settings, size))
+    now, retained = time_ns() // 1000, _retained(settings)
+    ranges = _latest(retained, size)
+    records = sorted(_read(settings, ranges), key=lambda record: (record.timestamp()[1], record.offset()), reverse=True)
+    sample, valid = _decode(settings, records)
+    return sample._replace(history=_history(valid, {key for key in ranges if ranges[key] != retained[key]}, now))
 
 
 def read_event_at(settings: Settings, topic: str, partition: int, offset: int) -> Event | None:
@@ -48,17 +79,30 @@ def read_event_at(settings: Settings, topic: str, partition: int, offset: int) -
     key = (topic, partition)
     if topic not in settings.topics.event_topics or offset not in _retained(settings).get(key, ()):
         return None
-    return next(iter(_decode(settings, list(_read(settings, {key: range(offset, offset + 1)}))).events), None)
+    sample, _ = _decode(settings, list(_read(settings, {key: range(offset, offset + 1)})))
+    return next(iter(sample.events), None)
 
 
-def _latest(settings: Settings, size: int) -> list[Message]:
-    retained = _retained(settings)
+def _latest(retained: Ranges, size: int) -> Ranges:
     ranges: Ranges = {}
     for done, (key, offsets) in enumerate(sorted(retained.items(), key=lambda pair: len(pair[1]))):
         share = min(len(offsets), size // (len(retained) - done))
         ranges[key] = range(offsets.stop - share, offsets.stop)
         size -= share
-    return sorted(_read(settings, ranges), key=lambda record: (record.timestamp()[1], record.offset()), reverse=True)
+    return ranges
+
+
+def _history(records: list[Message], truncated: Collection[PartitionKey], now: int) -> History:
+    """Order a sample's records. The partitions in ``truncated`` have older records too."""
+    partitions: dict[PartitionKey, list[tuple[int, int]]] = defaultdict(list)
+    for at, record in sorted(enumerate(records), key=lambda pair: pair[1].offset() or 0):
+        time = record.timestamp()[1] * 1000
+        partitions[record.topic() or "", record.partition() or 0].append(
+            (at, time if 0 <= time <= now + MAX_AHEAD else now)
+        )
+    start = max((min(time for _, time in partitions[key]) for key in partitions if key in truncated), default=0)
+    merged = heapq.merge(*(partitions[key] for key in sorted(partitions)), key=itemgetter(1))
+    return History({at: time for at, time in merged if time >= start}, now - GRACE)
 
 
 def _retained(settings: Settings) -> Ranges:
@@ -78,11 +122,12 @@ def _read(settings: Settings, ranges: Ranges) -> Iterator[Message]:
             yield from records
 
 
-def _decode(settings: Settings, records: list[Message]) -> Sample:
+def _decode(settings: Settings, records: list[Message]) -> tuple[Sample, list[Message]]:
+    """Return the valid events, and their records."""
     decoding = event_decoding(settings)
     decoders = {topic: event_decoder(decoding.of_topic(topic)) for topic in settings.topics.event_topics}
     uses_registry = settings.events.format.endswith("_registry")
-    sample = Sample([], [], [], 0)
+    sample, valid = Sample([], [], [], 0), []
     for record in records:
         topic, body = record.topic() or "", record.value() or b""
         headers = tuple(headers_of(record))
@@ -97,4 +142,5 @@ def _decode(settings: Settings, records: list[Message]) -> Sample:
         sample.events.append(with_metadata(event, topic, record.key(), headers))
         sample.bodies.append(body)
         sample.names.append(f"{topic}/{record.partition()}/{record.offset()}")
-    return sample._replace(refused=len(records) - len(sample.events))
+        valid.append(record)
+    return sample._replace(refused=len(records) - len(valid)), valid

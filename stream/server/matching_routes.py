@@ -69,7 +69,7 @@ def match(
     top: Annotated[int | None, Query(description="The top-k limit. Default: job.top.")] = None,
     time: Time = None,
 ) -> Response:
-    """Match the event in the body against the latest version of the index. No notification is sent."""
+    """Match the event in the body against the latest index. Nothing is sent, and alert policies are ignored."""
     limit = (backend.settings.job.top or None) if top is None else top
     return json_response(Matches(backend.matcher().match(body, top=limit, time=time)))
 
@@ -92,7 +92,7 @@ def preview(
     body: Body,
     show: Annotated[int, Query(ge=0, le=100, description="The number of matching events to return.")] = 5,
 ) -> Response:
-    """Validate the subscription in the body and run it over the latest events, without subscribing."""
+    """Validate the subscription in the body and run it, with any policy, over the latest events. Nothing is saved."""
     subscription = decode_subscription("preview", body, backend.settings.limits)
     sample = backend.sample()
     with backend.previewing():

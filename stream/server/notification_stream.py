@@ -17,7 +17,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Notification
 from tocsin.stream.client.client import Client
 from tocsin.stream.client.reader import TopicReader
-from tocsin.stream.client.streams import decode_matches
+from tocsin.stream.client.streams import decode_matches, read_as_json
 from tocsin.stream.common import deadline
 from tocsin.stream.config.secrets import redact
 from tocsin.stream.server.wire import Error, RequestError
@@ -166,7 +166,7 @@ class Feed:
         routed: list[Notification] = []
         for record in reader.read(POLL_SECONDS):
             is_default = record.topic() == self._client.settings.topics.notifications
-            (default if is_default else routed).extend(decode_matches(record.value()) or ())
+            (default if is_default else routed).extend(decode_matches(read_as_json(record)) or ())
         for listener in self._listeners:
             listener.offer(default, routed)
         if reader.outage is not None:  # silence would look like an absence of matches

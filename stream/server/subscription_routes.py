@@ -15,6 +15,7 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.results import Receipt
 from tocsin.stream.counts.store import match_counts
 from tocsin.stream.server.backend import Backend, BackendParameter
+from tocsin.stream.server.policy_schema import AlertPolicy
 from tocsin.stream.server.request_rules import TIMEOUT, OptionalTimeout
 from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, json_response
 
@@ -37,6 +38,7 @@ class SubscriptionRecord(SubscriptionFields, kw_only=True):
     """A subscription as on the subscriptions topic, with one of filter, expression, event_pattern and bool_query."""
 
     expression: dict[str, Any] | None = None
+    alert: AlertPolicy | None = None
 
 
 class SubscriptionUpdate(SubscriptionRecord, kw_only=True):

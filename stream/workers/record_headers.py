@@ -11,6 +11,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from tocsin.schemas.codecs.avro_notification import ALERT_HEADER
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.schemas.codecs.scalars import bytes_value
 from tocsin.schemas.functions.structure import METADATA
@@ -25,8 +26,8 @@ COLUMN_TYPE = pa.list_(pa.struct([("key", pa.string()), ("value", pa.binary())])
 
 KEY, HEADERS, TOPIC = METADATA
 
-NEVER_COPIED = (SCHEMA_HEADER, "__key_schema_id")
-"""A consumer would read the notification with the event's schema."""
+NEVER_COPIED = (SCHEMA_HEADER, "__key_schema_id", ALERT_HEADER)
+"""A consumer would read the notification with the event's schema, or take it for an alert."""
 
 STRUCTURED_DATA = (b"json", b"avro", b"proto")
 """Parts of the content types that the job can decode."""

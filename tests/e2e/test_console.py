@@ -137,7 +137,7 @@ def test_a_new_user_gets_a_notification_and_deletes_the_subscription_by_keyboard
     expect(page.locator("#event-explanation")).to_contain_text("event has 1")
     type_into(page, "#event", '{"order": 9007199254740993}')
     press(page, "Test")
-    expect(outcome).to_have_text("Publishing this event would notify 1 subscription.")
+    expect(outcome).to_have_text("This event matches 1 subscription. A test ignores alert policies.")
     expect(page.locator("#event-explanation .truth")).to_have_text("✓")
 
     rows = page.locator("#notifications tr")

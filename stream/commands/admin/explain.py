@@ -24,6 +24,7 @@ from tocsin.stream.commands.support.options import (
     printable,
     write_line,
 )
+from tocsin.stream.commands.support.policy_options import note_unapplied_policy
 from tocsin.stream.common.console import console
 from tocsin.stream.common.wording import format_count
 
@@ -109,9 +110,11 @@ def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool) -> None
     from tocsin.index.tools.live import require_subscription
 
     try:
-        explanation = explained(require_subscription(snapshot, id_), event)
+        subscription = require_subscription(snapshot, id_)
+        explanation = explained(subscription, event)
     except TocsinError as error:
         raise TocsinError(f"{error}{_nearest_id(snapshot, id_)}") from error
+    note_unapplied_policy(subscription)
     if json:
         _print_json({"version": snapshot.version} | _to_dict(explanation))
     else:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.commands.support import policy_options
 from tocsin.stream.commands.support.open_index import show_table
 from tocsin.stream.commands.support.options import (
     ConfigOption,
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
     from rich.table import Table
 
     from tocsin.stream.config.settings import Settings
+    from tocsin.stream.sampling.policy_preview import PolicyPreview
     from tocsin.stream.sampling.preview_report import PreviewReport
     from tocsin.stream.sampling.recent_events import Sample
 
@@ -52,12 +55,26 @@ def preview(
     config: ConfigOption = None,
     overrides: SetOption = None,
     records: RecordsOption = None,
+    per: policy_options.PerOption = None,
+    cooldown: policy_options.CooldownOption = None,
+    count: policy_options.CountOption = None,
+    within: policy_options.WithinOption = None,
+    distinct: policy_options.DistinctOption = None,
+    on_change: policy_options.OnChangeOption = False,
+    for_: policy_options.ForOption = None,
+    silence: policy_options.SilenceOption = None,
+    resolved: policy_options.ResolvedOption = False,
+    epoch: policy_options.EpochOption = None,
+    alert: policy_options.AlertOption = None,
 ) -> None:
     """Run a filter over the latest events, or a random sample of a file, without subscribing. Needs no job.
 
     Shows the match rate, the best matches, the predicates that reject the most events, and attributes that never occur
-    or have another type than the filter tests.
+    or have another type than the filter tests. With an alert policy, it also shows how often that would have notified
+    on the events of the topic.
     """
+    if alert == "@-" and (filter_ == "@-" or events_file == "-"):
+        raise typer.BadParameter("only one input can come from stdin", param_hint="--alert")
     if filter_ == "@-" and events_file == "-":
         raise typer.BadParameter("the filter and the events cannot both come from stdin", param_hint="FILTER")
     settings = load(context, config, overrides)
@@ -66,7 +83,16 @@ def preview(
     from tocsin.stream.commands.client.check import parse_subscription, warn_if_constant
     from tocsin.stream.sampling.preview_report import report_preview
 
-    subscription = parse_subscription(read_argument(filter_), settings, mode, threshold)
+    policy = policy_options.read_policy(
+        alert, per=per, cooldown=cooldown, count=count, within=within, distinct=distinct, on_change=on_change,
+        for_=for_, silence=silence, resolved=resolved, epoch=epoch,
+    )  # fmt: skip
+    subscription = parse_subscription(read_argument(filter_), settings, mode, threshold, policy)
+    if subscription.alert is not None and events_file is not None:
+        print_message(
+            "tocsin: warning: the alert policy is not previewed, because a file has no record times; omit the file to "
+            "use the events topic, or pass the times to tocsin.Matcher.notify"
+        )
     warn_if_constant(subscription)
     report = report_preview(subscription, draw_sample(events_file, settings, sample, records), show)
     if json:
@@ -91,6 +117,8 @@ def _print_report(report: PreviewReport) -> None:
     shown = console()
     summary = f"{report.matches:,} of {format_count(report.events, 'event')} matched ({report.match_rate:.1%})"
     shown.print(summary, style="bold", soft_wrap=True)
+    if report.alerts is not None:
+        shown.print(_describe_alerts(report.alerts), style="bold", soft_wrap=True)
     if report.most_rejecting is not None:
         shown.print(f"most are rejected by: {_shorten(report.most_rejecting)}", soft_wrap=True)
     for problem in report.problems:
@@ -103,6 +131,15 @@ def _print_report(report: PreviewReport) -> None:
     if report.samples:
         shown.print()
         show_table(shown, _samples_table(report))
+
+
+def _describe_alerts(alerts: PolicyPreview) -> str:
+    counts = {"firing": alerts.firing, "silent": alerts.silent, "resolved": alerts.resolved}
+    sent = format_count(sum(counts.values()), "alert")
+    if statuses := ", ".join(f"{count:,} {status}" for status, count in counts.items() if count):
+        sent += f" for {format_count(alerts.keys, 'key')} ({statuses})"
+    period = f"{format_count(alerts.events, 'event')} over {timedelta(seconds=round(alerts.seconds))}"
+    return f"the policy would have sent {sent}, from {period}, of which {alerts.matches:,} matched"
 
 
 def _predicates_table(report: PreviewReport) -> Table:

@@ -89,14 +89,18 @@ def similar(
 def _print_lines(found: list[Similar]) -> None:
     import msgspec
 
+    from tocsin.schemas.alerts import format_policy
+
     for entry in found:
-        line = {
+        line: dict[str, object] = {
             "subscription": entry.subscription.id,
             "relation": entry.relation.value,
             "similarity": entry.similarity,
             "mode": entry.subscription.mode,
             "filter": _text(entry),
         }
+        if entry.subscription.alert is not None:
+            line |= {"alert": format_policy(entry.subscription.alert)}
         if entry.shared is not None:
             line |= {"both_match": entry.shared.share, "overlap": entry.shared.overlap}
         write_line(msgspec.json.encode(line))
@@ -109,6 +113,7 @@ def _print_table(found: list[Similar]) -> None:
     from rich.text import Text
 
     from tocsin.index.tools.similar import Relation
+    from tocsin.schemas.alerts import encode_policy
 
     styles = {Relation.SAME: "green", Relation.WEIGHTS: "green", Relation.LEAVES: "cyan", Relation.NEAR: "default"}
     table = Table(box=None, pad_edge=False, header_style="bold")
@@ -121,6 +126,8 @@ def _print_table(found: list[Similar]) -> None:
     for entry in found:
         mode = entry.subscription.mode
         text = _text(entry) if mode == "all" else f"(mode {mode}) {_text(entry)}"
+        if entry.subscription.alert is not None:
+            text = f"(alert {encode_policy(entry.subscription.alert).decode()}) {text}"
         text = text if len(text) <= SHOWN_CHARACTERS else f"{text[:SHOWN_CHARACTERS]}… ({len(text):,} characters)"
         table.add_row(
             f"{entry.similarity:.2f}",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -22,6 +22,7 @@ from tocsin.stream.commands.support.options import (
     read_argument,
     show_error_position,
 )
+from tocsin.stream.commands.support.policy_options import note_unapplied_policy, with_policy
 from tocsin.stream.common.wording import format_score
 
 if TYPE_CHECKING:
@@ -56,6 +57,7 @@ def check(
     """
     settings = load(context, config, overrides)
     subscription = parse_subscription(read_argument(filter_), settings, mode, threshold)
+    note_unapplied_policy(subscription)
     if term_weights is not None:
         subscription = parse_subscription(weigh_subscription(subscription, term_weights), settings, mode, threshold)
     from tocsin.index.reference.oracle import as_score, match_subscription
@@ -74,18 +76,22 @@ def check(
 
 def parse_expression(text: str, settings: Settings) -> Expression:
     """Parse and validate filter text or a JSON tree, exactly as the job does for a subscription."""
-    return parse_subscription(text, settings, None, None).expression
+    subscription = parse_subscription(text, settings, None, None)
+    note_unapplied_policy(subscription)
+    return subscription.expression
 
 
-def parse_subscription(text: str, settings: Settings, mode: str | None, threshold: float | None) -> Subscription:
-    """Parse and validate a FILTER argument together with its mode."""
+def parse_subscription(
+    text: str, settings: Settings, mode: str | None, threshold: float | None, policy: dict[str, Any] | None = None
+) -> Subscription:
+    """Parse and validate a FILTER argument together with its mode and its alert policy."""
     import msgspec
 
     from tocsin.schemas.codecs.json_codec import decode_subscription
 
     member = {"expression": raw_expression(text)} if text.lstrip().startswith("{") else {"filter": text}
     options = {name: one for name, one in (("mode", mode), ("threshold", threshold)) if one is not None}
-    value = msgspec.json.encode({**(imported_record(text) or member), **options})
+    value = msgspec.json.encode(with_policy({**(imported_record(text) or member), **options}, policy))
     with show_error_position(text):
         return decode_subscription("check", value, settings.limits, print_warning)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
@@ -65,15 +65,14 @@ def listen(
 
 def _poll(reader: TopicReader, subscription: str | None, count: int | None) -> Iterator[list[bytes]]:
     """Yield batches of the selected notifications. A poll that times out yields an empty list."""
-    from tocsin.schemas.codecs.avro_notification import notification_as_json
+    from tocsin.stream.client.streams import read_as_json
 
     seen, outage = 0, None
     while count is None or seen < count:
-        values = [value for record in reader.read(WAIT_SECONDS) if (value := record.value()) is not None]
+        values = [read_as_json(record) for record in reader.read(WAIT_SECONDS) if record.value() is not None]
         if reader.outage is not outage:
             outage = reader.outage
             print_message("Kafka answers again" if outage is None else f"still listening, but {outage}")
-        values = [notification_as_json(value) for value in values]
         if subscription is not None:
             values = [v for v in values if any(m.subscription == subscription for m in _matches(v) or ())]
         values = values if count is None else values[: count - seen]
@@ -98,6 +97,7 @@ class _Match(NamedTuple):
     rank: int
     event: str
     labels: str
+    alert: str
 
 
 def _matches(value: bytes) -> list[_Match] | None:
@@ -112,6 +112,8 @@ def _matches(value: bytes) -> list[_Match] | None:
 
 
 def _row(match: Notification) -> _Match:
+    from tocsin.stream.client.streams import format_alert
+
     event = match.event
     return _Match(
         time=event.time or "none",
@@ -120,6 +122,7 @@ def _row(match: Notification) -> _Match:
         rank=match.rank,
         event=event.key or f"{event.topic}/{event.partition}/{event.offset}",
         labels=", ".join(f"{label}={value}" for label, value in match.labels.items()),
+        alert=format_alert(match.alert) if match.alert else "",
     )
 
 
@@ -145,7 +148,7 @@ def _title(total: int, foreign: int) -> str:
     return format_count(total, "notification") + (f" and {format_count(foreign, 'other record')}" if foreign else "")
 
 
-def _table(rows: Iterable[_Match], title: str, shown: Console) -> Table:
+def _table(rows: Collection[_Match], title: str, shown: Console) -> Table:
     from rich.table import Table
 
     table = Table(title=title, title_justify="left", width=shown.width)
@@ -155,9 +158,11 @@ def _table(rows: Iterable[_Match], title: str, shown: Console) -> Table:
     table.add_column("rank", justify="right", no_wrap=True)
     table.add_column("event", no_wrap=True, ratio=3)
     table.add_column("labels", no_wrap=True, ratio=4)
+    if has_alerts := any(row.alert for row in rows):
+        table.add_column("alert", no_wrap=True, ratio=4)
     from rich.text import Text
 
     for row in rows:
         texts = (row.time, row.subscription, format_score(row.score), str(row.rank), row.event, row.labels)
-        table.add_row(*(Text(printable(text)) for text in texts))
+        table.add_row(*(Text(printable(text)) for text in (*texts, *[row.alert] * has_alerts)))
     return table

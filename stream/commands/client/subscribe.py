@@ -10,6 +10,7 @@ import typer
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.client.imported import imported_record, print_warning
 from tocsin.stream.commands.client.terms import TermWeightsOption, weigh_subscription
+from tocsin.stream.commands.support import policy_options
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     ModeOption,
@@ -71,13 +72,28 @@ def subscribe(
     ] = None,
     wait: WaitOption = False,
     timeout: TimeoutOption = 30,
+    per: policy_options.PerOption = None,
+    cooldown: policy_options.CooldownOption = None,
+    count: policy_options.CountOption = None,
+    within: policy_options.WithinOption = None,
+    distinct: policy_options.DistinctOption = None,
+    on_change: policy_options.OnChangeOption = False,
+    for_: policy_options.ForOption = None,
+    silence: policy_options.SilenceOption = None,
+    resolved: policy_options.ResolvedOption = False,
+    epoch: policy_options.EpochOption = None,
+    alert: policy_options.AlertOption = None,
 ) -> None:
     """Add a subscription, or replace the one with the same id.
 
     The subscription is validated first and is not sent if it is invalid. The command returns once the brokers have
     acknowledged the record. Every event produced after that is matched against the subscription, unless the job
     rejects it; --wait finds that out.
+
+    Every match notifies, unless the subscription has an alert policy. Replacing a subscription replaces its policy too.
     """
+    if alert == "@-" and "@-" in (filter_, expression):
+        raise typer.BadParameter("the filter and the policy cannot both come from stdin", param_hint="--alert")
     settings = load(context, config, overrides)
     require_json(settings.subscriptions.format)
     _check_id(id_)
@@ -93,7 +109,11 @@ def subscribe(
         "topic": topic,
     }
     members = _filter_field(filter_, expression) | {name: one for name, one in members.items() if one is not None}
-    value = _encode_validated(settings, id_, members, term_weights)
+    policy = policy_options.read_policy(
+        alert, per=per, cooldown=cooldown, count=count, within=within, distinct=distinct, on_change=on_change,
+        for_=for_, silence=silence, resolved=resolved, epoch=epoch,
+    )  # fmt: skip
+    value = _encode_validated(settings, id_, policy_options.with_policy(members, policy), term_weights)
     from tocsin.stream.commands.support.kafka import open_client
 
     with open_client(settings) as client, warnings.catch_warnings(action="ignore"):  # they have been printed

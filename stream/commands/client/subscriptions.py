@@ -56,7 +56,9 @@ def subscriptions_list(
         for subscription in page:
             write_line(msgspec.json.encode(_fields(subscription)))
     elif page:
-        _print_table(("id", "filter", "labels"), ((one.id, one.filter, _text(one.labels)) for one in page))
+        titles = ("id", "filter", "labels", "alert")[: 3 + any(one.alert for one in page)]
+        rows = ((one.id, one.filter, _text(one.labels), _policy_text(one)) for one in page)
+        _print_table(titles, (row[: len(titles)] for row in rows))
     if len(found) > len(page):
         print_message(
             f"there are more; continue with --after {printable(shlex.quote(page[-1].id))}, or list all with --limit 0"
@@ -97,7 +99,7 @@ def subscriptions_get(
         write_line(msgspec.json.encode(fields))
         return
     for name, value in fields.items():
-        typer.echo(f"{name:<12}{printable(_text(value))}")
+        typer.echo(f"{name:<12}{printable(_policy_text(subscription) if name == 'alert' else _text(value))}")
 
 
 def subscriptions_top(
@@ -143,6 +145,11 @@ def _text(value: object) -> str:
     if isinstance(value, dict):
         return ", ".join(f"{name}={text}" for name, text in value.items())
     return "never" if value is None else str(value)
+
+
+def _policy_text(subscription: Subscription) -> str:
+    """Return the policy as ``--alert`` takes it."""
+    return "" if subscription.alert is None else msgspec.json.encode(subscription.alert).decode()
 
 
 def _print_table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> None:

@@ -3,6 +3,7 @@
 import { changePath, request, subscriptionPath } from "./api.js";
 import { byId, element, fill, latestOnly, runOnce, setNotice, setOutcome, sleep } from "./dom.js";
 import { highlight } from "./highlight.js";
+import { readPolicy, showPolicy, summarisePolicy } from "./policy.js";
 import { renderPreview } from "./preview.js";
 
 const TYPING_SECONDS = 0.3;
@@ -11,7 +12,7 @@ const nextPreview = latestOnly();
 let loaded = null; // the stored subscription that the form was filled from
 
 export function startEditor(onSaved) {
-  filter.oninput = byId("mode").onchange = byId("threshold").oninput = refresh;
+  filter.oninput = byId("mode").onchange = byId("threshold").oninput = byId("policy").oninput = refresh;
   filter.onscroll = () => (byId("highlight").scrollTop = filter.scrollTop);
   byId("id").oninput = labelButton;
   byId("clear").onclick = () => edit(null);
@@ -31,6 +32,7 @@ export function edit(subscription) {
   byId("mode").value = subscription?.mode ?? "all";
   byId("threshold").value = subscription?.threshold ?? 0.5;
   byId("labels").value = formatLabels(subscription?.labels ?? {});
+  showPolicy(subscription?.alert);
   const kept = ["topic", "not_before", "not_after"].filter((name) => subscription?.[name]);
   setNotice(byId("kept"), kept.length ? `Also saved: ${kept.map((name) => `${name} ${subscription[name]}`).join(", ")}.` : null);
   labelButton();
@@ -51,7 +53,8 @@ function labelButton() {
 
 function condition() {
   const mode = byId("mode").value;
-  return { filter: filter.value, mode, threshold: mode === "threshold" ? Number(byId("threshold").value) : null };
+  const threshold = mode === "threshold" ? Number(byId("threshold").value) : null;
+  return { filter: filter.value, mode, threshold, alert: readPolicy() };
 }
 
 async function refresh() {
@@ -59,6 +62,7 @@ async function refresh() {
   const preview = byId("preview");
   byId("threshold-field").hidden = byId("mode").value !== "threshold";
   setNotice(byId("saved"), null);
+  summarisePolicy();
   paint();
   if (!filter.value.trim()) {
     showError(null);
@@ -84,8 +88,9 @@ function paint(errorAt) {
 
 function showError(error) {
   const place = error?.line ? `Line ${error.line}, column ${error.column}: ` : "";
-  setNotice(byId("filter-error"), error && place + error.message);
-  filter.ariaInvalid = error?.status === 422;
+  const isInPolicy = Boolean(error?.path?.startsWith("$.alert"));
+  setNotice(byId("filter-error"), error && (isInPolicy ? "Alert policy: " : place) + error.message);
+  filter.ariaInvalid = error?.status === 422 && !isInPolicy;
   if (place) paint(stringIndex(filter.value, error.line, error.column));
 }
 

@@ -61,7 +61,7 @@ function showMatches(matches, event) {
     setOutcome(outcome, "warn", "No subscription matches. To see why, enter an id under “Explain for” and test again.");
     return;
   }
-  setOutcome(outcome, "good", `Publishing this event would notify ${formatCount(matches.length, "subscription", "subscriptions")}.`);
+  setOutcome(outcome, "good", `This event matches ${formatCount(matches.length, "subscription", "subscriptions")}. A test ignores alert policies.`);
   const links = matches.slice(0, SHOWN_MATCHES).map(({ id }) => linkButton(id, `Explain ${id}`, () => explain(id, event)));
   const more = matches.length - links.length;
   fill(byId("event-matches"), links, more > 0 && element("span.muted", `and ${formatNumber(more)} more`));

@@ -3,23 +3,26 @@
 import { request } from "./api.js";
 import { attributeList, element, fill, formatNumber } from "./dom.js";
 import { filterCode } from "./highlight.js";
+import { formatKey } from "./policy.js";
 
 const SHOWN_NODES = 300;
 const SHOWN_VALUES = 5;
+const CITED = { firing: "the match that fired", silent: "the last match before the silence", resolved: "the event that ended it" };
 
-/** Fill a panel with the response to an explain request. `notified` is the score of the notification, if any. */
-export async function showExplanation(panel, body, signal, notified) {
+/** Fill a panel with the response to an explain request. `notified` and `alert` are a notification's score and alert. */
+export async function showExplanation(panel, body, signal, notified, alert) {
   fill(panel, element("p.muted", "Reading the event…"));
   try {
-    fill(panel, renderExplanation(await request("POST", "explain", body, signal), notified));
+    fill(panel, renderExplanation(await request("POST", "explain", body, signal), notified, alert));
   } catch (error) {
     if (!signal.aborted) fill(panel, element("p.notice.bad", error.message));
   }
 }
 
-function renderExplanation({ explanation, attributes }, notified = explanation.score) {
+function renderExplanation({ explanation, attributes }, notified = explanation.score, alert = null) {
   const { subscription, matches, score, priority, in_time, nodes } = explanation;
   const verdict = matches ? element("span.pill.good", `score ${formatNumber(score, 3)}`) : element("span.pill.bad", "no match");
+  const hasChanged = (alert?.status === "resolved" ? (score ?? 0) : score) !== notified;
   return [
     element(
       "p.row",
@@ -27,7 +30,8 @@ function renderExplanation({ explanation, attributes }, notified = explanation.s
       verdict,
       matches && priority !== 0 && element("span.muted", `including a priority of ${formatNumber(priority, 3)}`),
     ),
-    score !== notified && element("p.notice.warn", "The subscription has changed since. This explains its current version."),
+    alert && element("p.notice", `Alert ${alert.status} ${formatKey(alert.key)}`.trim(), `. This explains ${CITED[alert.status]}.`),
+    hasChanged && element("p.notice.warn", "The subscription has changed since. This explains its current version."),
     in_time === false && element("p.notice.warn", "The event's time is outside the subscription's validity period."),
     tree(nodes.slice(0, SHOWN_NODES)),
     nodes.length > SHOWN_NODES && element("p.muted", `and ${formatNumber(nodes.length - SHOWN_NODES)} more nodes`),

@@ -3,8 +3,10 @@
 import { serverEvents } from "./api.js";
 import { byId, element, fill, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, sleep } from "./dom.js";
 import { showExplanation } from "./explanation.js";
+import { formatKey } from "./policy.js";
 
 const PER_SECOND = 5;
+const TONES = { firing: "bad", silent: "warn", resolved: "good" };
 const KEPT_ROWS = 100;
 const RETRY_SECONDS = 3;
 const rows = byId("notifications");
@@ -100,15 +102,21 @@ function update() {
 }
 
 function createRow(notification) {
-  const { subscription, score, event } = notification;
+  const { subscription, score, event, alert } = notification;
+  const source = event.key ?? `${event.topic}/${event.partition}/${event.offset}`;
   const row = element(
     "tr",
     element("td.muted", formatTime(event.time)),
     element("td", subscription),
-    element("td.muted", event.key ?? `${event.topic}/${event.partition}/${event.offset}`),
+    element("td.muted", alert ? describeAlert(alert, source) : source),
     element("td.number", formatNumber(score, 3)),
   );
   return Object.assign(row, { tabIndex: -1, onclick: () => explain(row, notification) });
+}
+
+/** An alert's status, and its key or else its event. */
+function describeAlert({ status, key }, source) {
+  return [element(`span.pill.${TONES[status]}`, status), " ", formatKey(key) || source];
 }
 
 /** The whole list is one stop for the Tab key. */
@@ -134,8 +142,9 @@ function select(row) {
   for (const other of rows.children) other.ariaCurrent = other === row ? "true" : null;
 }
 
-function explain(row, { subscription, score, event: { topic, partition, offset } }) {
+function explain(row, { subscription, score, alert, event: { topic, partition, offset } }) {
   pause();
   select(row);
-  showExplanation(byId("explanation"), { subscription, position: { topic, partition, offset } }, nextExplanation(), score);
+  const body = { subscription, position: { topic, partition, offset } };
+  showExplanation(byId("explanation"), body, nextExplanation(), score, alert);
 }

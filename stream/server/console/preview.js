@@ -1,6 +1,6 @@
 // Renders the preview of a filter.
 
-import { attributeList, element, formatNumber, formatShare } from "./dom.js";
+import { attributeList, element, formatCount, formatNumber, formatShare } from "./dom.js";
 import { filterCode } from "./highlight.js";
 
 const SHOWN_PREDICATES = 50;
@@ -14,11 +14,21 @@ export function renderPreview(report) {
   const counts = `${formatNumber(report.matches)} of the latest ${formatNumber(report.events)} events match`;
   return [
     element("p.row", element("strong.rate", formatShare(report.match_rate)), element("span.muted", counts)),
+    report.alerts && element("p.notice", describeAlerts(report.alerts)),
     ...warnings.map((warning) => element("p.notice.warn", warning)),
     report.predicates.length > 0 && predicateTable(report),
     report.samples.length > 0 && element("h3", "Best matches"),
     ...report.samples.map(sampleMatch),
   ];
+}
+
+function describeAlerts(alerts) {
+  const statuses = ["firing", "silent", "resolved"].filter((status) => alerts[status]);
+  const sent = formatCount(alerts.firing + alerts.silent + alerts.resolved, "alert", "alerts");
+  const kinds = statuses.map((status) => `${formatNumber(alerts[status])} ${status}`).join(", ");
+  const details = kinds && ` for ${formatCount(alerts.keys, "key", "keys")} (${kinds})`;
+  const matches = formatCount(alerts.matches, "match", "matches");
+  return `The policy would have sent ${sent}${details}, from ${matches} over ${formatNumber(alerts.seconds)} s.`;
 }
 
 function predicateTable(report) {

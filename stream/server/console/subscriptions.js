@@ -8,6 +8,7 @@ import {
 import { edit } from "./editor.js";
 import { filterCode } from "./highlight.js";
 import { watch } from "./notifications.js";
+import { formatPolicy } from "./policy.js";
 
 const PAGE_SIZE = 25;
 const nextLoad = latestOnly();
@@ -77,7 +78,7 @@ function notes({ priority, mode, topic, activity }) {
 }
 
 function entry(subscription) {
-  const { id, filter, labels } = subscription;
+  const { id, filter, labels, alert } = subscription;
   const actions = element(
     "span.end.row",
     linkButton("Edit", `Edit ${id}`, () => edit(subscription)),
@@ -85,6 +86,7 @@ function entry(subscription) {
     linkButton("Delete", `Delete ${id}`, () => remove(id)),
   );
   const pills = Object.entries(labels).map((pair) => element("span.pill", pair.join("=")));
+  if (alert) pills.unshift(element("span.pill.warn", `alert: ${formatPolicy(alert)}`));
   return element(
     "li",
     element("div.row", element("strong", id), element("span.muted.notes"), actions),

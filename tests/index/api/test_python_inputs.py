@@ -4,6 +4,7 @@ import copy
 import dataclasses
 import enum
 import ipaddress
+import json
 import pickle
 import sqlite3
 import tempfile
@@ -210,3 +211,16 @@ def test_a_copy_has_its_own_alert_state():
     assert original.notify([{"a": 1}]) != [[]]
     assert through_pickle(original).notify([{"a": 1}]) == [[]]
     assert fresh.notify([{"a": 1}]) != [[]]
+
+
+def test_a_table_of_subscriptions_has_policies_as_structs_or_json_text():
+    policies = [{"per": ["a", "b"], "cooldown": "1m"}, {"count": 3, "within": "1h"}, None]
+    columns = {"id": ["0", "1", "2"], "filter": ["a = 1"] * 3}
+    structs = pa.table(columns | {"alert": policies})
+    texts = pd.DataFrame(columns | {"alert": [policy and json.dumps(policy) for policy in policies]})
+    for table in (structs, structs.to_pandas(), texts):
+        matcher = Matcher()
+        matcher.add_many(table)
+        assert [matcher.get(id_).alert for id_ in "012"] == policies
+    with pytest.raises(ValidationError, match="use an object"):
+        matcher.add_many(texts.assign(alert="10m"))

@@ -105,6 +105,14 @@ def test_a_subscription_can_use_its_own_schema_but_no_unknown_field(
     assert rejection_of(decoder.decode, "s", value) == ("subscription.unknown_member", "$.not_befor")
 
 
+def test_a_subscription_cannot_have_an_alert_policy(registry: SchemaRegistryClient) -> None:
+    own = record_of(("expression", "string"), ("alert", {"type": "map", "values": "string"}), name="Alerting")
+    schema_id = registry.register_schema("alerting", Schema(json.dumps(own), "AVRO"))
+    value = add_registry_prefix(schema_id, body(own, {"expression": A, "alert": {"cooldown": "1m"}}))
+    with pytest.raises(ValidationError, match=r"use subscriptions\.format = json"):
+        AvroSubscriptionDecoder(registry).decode("s", value)
+
+
 def test_a_validity_bound_can_be_an_avro_date_but_not_a_local_timestamp(registry: SchemaRegistryClient) -> None:
     decoder = AvroSubscriptionDecoder(registry)
     day = record_of(("expression", "string"), ("not_before", {"type": "int", "logicalType": "date"}), name="Day")

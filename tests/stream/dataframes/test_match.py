@@ -110,6 +110,21 @@ def test_subscription_columns_are_record_fields_and_invalid_rows_are_reported(sp
     assert [row.matches for row in result.collect()] == [[("1", 3.0, {"desk": "ops"}), always], [always], [always]]
 
 
+def test_policies_are_validated_but_not_applied_and_cause_a_warning(spark, tmp_path):
+    matcher = matcher_of({"0": {"filter": "id >= 0", "alert": {"cooldown": "1m"}}})
+    matcher.save(tmp_path)
+
+    def frame(policy):
+        return spark.range(1).selectExpr("id", "'id >= 0' AS filter", f"{policy} AS alert")
+
+    for subscriptions in (matcher, tmp_path, frame("""'{"cooldown": "1m"}'"""), frame("struct('1m' AS cooldown)")):
+        with pytest.warns(UserWarning, match=r"does not apply alert policies.*\(1\)"):
+            result = match(spark.range(2), subscriptions)
+    assert ids(result) == [["0"], ["0"]]
+    with pytest.raises(tocsin.ValidationError, match="use a duration"):
+        match(spark.range(2), frame("struct('1' AS cooldown)"))
+
+
 def test_unsuitable_arguments_are_rejected_before_the_query_runs(spark, tmp_path):
     events, matcher = spark.range(1), tocsin.Matcher()
     valid = spark.range(2).selectExpr("id", "'a = 1' AS filter")

@@ -1,0 +1,66 @@
+"""The options that give an alert policy: one for each of its fields, and ``--alert`` for all of them as JSON."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Any
+
+import typer
+
+from tocsin.stream.commands.support.options import print_message, read_argument, require_utf8
+
+if TYPE_CHECKING:
+    from tocsin.schemas.records import Subscription
+
+
+def _option(name: str, metavar: str | None, help_: str) -> Any:
+    return typer.Option(name, metavar=metavar, help=help_, rich_help_panel="Alert policy")
+
+
+PerOption = Annotated[
+    list[str] | None, _option("--per", "ATTRIBUTE", "Apply the policy to each value separately. Repeatable.")
+]
+CooldownOption = Annotated[
+    str | None, _option("--cooldown", "DURATION", "Minimum time between alerts: 30s, 10m, 2h, 7d or forever.")
+]
+CountOption = Annotated[int | None, _option("--count", "N", "Require this many matches in the window --within.")]
+WithinOption = Annotated[str | None, _option("--within", "DURATION", "Length of the sliding window of --count.")]
+DistinctOption = Annotated[
+    str | None, _option("--distinct", "ATTRIBUTE", "Make --count count this attribute's different values.")
+]
+OnChangeOption = Annotated[bool, _option("--on-change", None, "Notify once per run of matching events. Needs --per.")]
+ForOption = Annotated[str | None, _option("--for", "DURATION", "With --on-change, the minimum age of a run.")]
+SilenceOption = Annotated[str | None, _option("--silence", "DURATION", "Notify when matches stop for this long.")]
+ResolvedOption = Annotated[bool, _option("--resolved", None, "With --on-change or --silence, also report the end.")]
+EpochOption = Annotated[str | None, _option("--epoch", "TEXT", "Change this text to reset the policy's state.")]
+AlertOption = Annotated[
+    str | None, _option("--alert", "JSON", "The policy as JSON; @FILE reads a file. The options above override it.")
+]
+
+
+def read_policy(alert: str | None, **options: str | int | list[str] | None) -> dict[str, Any] | None:
+    """Return the field ``alert`` for ``--alert`` and the single options, not yet validated; None if none is given."""
+    given = {name.rstrip("_"): one for name, one in options.items() if one is not None and one is not False}
+    for name, one in given.items():
+        require_utf8("".join(one) if isinstance(one, list) else str(one), f"the value of --{name}")
+    if alert is None:
+        return given or None
+    import msgspec
+
+    try:
+        return msgspec.json.Decoder(dict[str, Any]).decode(read_argument(alert)) | given
+    except (msgspec.DecodeError, RecursionError) as error:
+        message = f'expected a JSON object such as {{"per": ["host"], "cooldown": "10m"}}, or @FILE: {error}'
+        raise typer.BadParameter(message, param_hint="--alert") from None
+
+
+def with_policy(record: dict[str, Any], policy: dict[str, Any] | None) -> dict[str, Any]:
+    """Add the result of `read_policy` to the fields of a subscription record."""
+    if policy is not None and "alert" in record:
+        raise typer.BadParameter("the record has an alert policy, so omit the policy options", param_hint="FILTER")
+    return record if policy is None else record | {"alert": policy}
+
+
+def note_unapplied_policy(subscription: Subscription) -> None:
+    """Tell the user of a command that only matches that a match need not notify."""
+    if subscription.alert is not None:
+        print_message("the subscription's alert policy, which decides whether a match notifies, is not applied here")

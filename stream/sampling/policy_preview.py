@@ -1,0 +1,65 @@
+"""Tells how often an alert policy would have notified on recent events."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+
+import msgspec
+
+from tocsin.index.reference.alert_oracle import AlertOracle
+from tocsin.index.tools.attribute_problems import AttributeProblem, find_attribute_problems
+from tocsin.index.tools.preview import Preview
+from tocsin.schemas.alerts import AlertPolicy
+from tocsin.schemas.expression import And, Exists
+from tocsin.schemas.records import Event, Subscription
+from tocsin.stream.sampling.recent_events import History
+
+
+class PolicyPreview(msgspec.Struct, frozen=True):
+    """The alerts that a policy would have sent if it had been set just before the sample.
+
+    Attributes
+    ----------
+    events, matches, seconds
+        The events of the period that the sample covers in every partition, those that match, and their time span.
+    firing, silent, resolved
+        The number of alerts with this status.
+    keys
+        The number of keys with an alert.
+    """
+
+    events: int
+    matches: int
+    seconds: float
+    firing: int
+    silent: int
+    resolved: int
+    keys: int
+
+
+def preview_policy(
+    subscription: Subscription, events: Sequence[Event], history: History, preview: Preview
+) -> PolicyPreview:
+    """Apply a subscription's policy to the events that ``preview`` has evaluated. Its validity period is ignored."""
+    oracle = AlertOracle()
+    oracle.put(msgspec.structs.replace(subscription, not_before=None, not_after=None))
+    times = {at: time for at, time in history.times.items() if at < preview.events}
+    alerts = [alert for at, time in times.items() for alert in oracle.process(events[at], time=time)]
+    alerts += oracle.advance(history.clock)
+    statuses = Counter(alert.status for alert in alerts)
+    return PolicyPreview(
+        events=len(times),
+        matches=len(times.keys() & preview.scores.keys()),
+        seconds=(max(times.values(), default=0) - min(times.values(), default=0)) / 1e6,
+        firing=statuses["firing"],
+        silent=statuses["silent"],
+        resolved=statuses["resolved"],
+        keys=len({alert.key for alert in alerts}),
+    )
+
+
+def find_policy_problems(policy: AlertPolicy, events: Sequence[Event]) -> list[AttributeProblem]:
+    """Return the attributes in ``per`` and ``distinct`` that no event has."""
+    names = filter(None, (*policy.per, policy.distinct))
+    return find_attribute_problems(And(tuple(map(Exists, names))), events)

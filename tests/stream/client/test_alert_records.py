@@ -1,0 +1,49 @@
+"""Every reader of notifications delivers alerts, in each format and for each ``job.emit``."""
+
+import json
+from itertools import islice
+
+import msgspec
+
+from tests.support.stream.own_topics import settings_of_its_own
+from tests.support.stream.served import served
+from tocsin import Client
+from tocsin.schemas.alerts import AlertPolicy
+from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, AvroNotificationEncoder, notification_as_json
+from tocsin.stream.server import policy_schema
+from tocsin.stream.workers.record_headers import copied_headers
+
+ALERT = {"key": {"host": ["a\x1b"], "zone": []}, "status": "resolved"}
+AVRO = AvroNotificationEncoder()
+EVENT = AVRO.reference("e", 0, 9, None, 0)
+MATCH = AVRO.match(b"hot", 0, 0, EVENT, b"{}", None)
+
+
+def test_the_client_the_server_and_listen_deliver_the_alert_with_rank_0(broker, fresh):
+    records = []
+    for value in (MATCH, AVRO.event(EVENT, [(b"hot", 0, b"{}")], None)):
+        records.append({"value": value, "headers": {ALERT_HEADER: json.dumps(ALERT, indent=1)}})
+        records.append({"value": json.dumps(json.loads(notification_as_json(value)) | {"alert": ALERT})})
+    settings = settings_of_its_own(broker, f"topics.notifications={fresh.notifications}")
+    with (
+        served(settings) as api,
+        api.events() as events,
+        Client(settings=settings) as client,
+        client.notifications(timeout=60) as stream,
+    ):
+        fresh.produce(fresh.notifications, records)
+        found = [*map(msgspec.to_builtins, islice(stream, 4)), *(data for _, data in islice(events, 4))]
+    assert [(one["subscription"], one["rank"], one["alert"]) for one in found] == [("hot", 0, ALERT)] * 8
+    listen = "listen", "--from-beginning", "--count", "4"
+    assert [json.loads(line)["alert"] for line in fresh(*listen).stdout.splitlines()] == [ALERT] * 4
+    assert "resolved host=a\\x1b zone=(absent)" in fresh.on_a_terminal(*listen, columns=200)[1]
+
+
+def test_no_other_header_passes_for_an_alert():
+    assert copied_headers(((ALERT_HEADER, b"{}"), ("a", b"")), ("*",)) == (("a", b""),)
+    for header in (b"", b"\xff", b'{"key":{},"status":"\xff"}', b"[" * 100_000):
+        assert notification_as_json(MATCH, header) == notification_as_json(MATCH)
+
+
+def test_the_api_page_describes_every_option_of_a_policy():
+    assert policy_schema.AlertPolicy.__struct_encode_fields__ == AlertPolicy.__struct_encode_fields__

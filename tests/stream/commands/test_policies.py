@@ -1,0 +1,159 @@
+"""Alert policies in the commands: writing, lookups, export, previews and the tools that only match."""
+
+import json
+import time
+
+import pytest
+
+import tocsin as library
+from tests.support.stream import index_commands
+from tests.support.stream.console import in_process
+from tests.support.stream.indexing import Indexing
+
+HOT = {"per": ["host"], "on_change": True, "for": "5m", "resolved": True}
+PATTERN = json.dumps({"event_pattern": {"a": [1]}, "alert": {"cooldown": "1m"}})
+NO_BROKER = "--set=kafka.bootstrap_servers=127.0.0.1:1"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "policy"),
+    [
+        ("a=1 --per host --on-change --for 5m --resolved", HOT),
+        ("a=1 --alert @-", HOT),
+        ("a=1 --alert @- --for 1h --epoch 2", HOT | {"for": "1h", "epoch": "2"}),
+        ("a=1 --per a --per b --silence 1d", {"per": ["a", "b"], "silence": "1d"}),
+        (
+            "a=1 --count 3 --within 1m --distinct port --cooldown forever",
+            {"count": 3, "within": "1m", "distinct": "port", "cooldown": "forever"},
+        ),
+        (PATTERN.replace(" ", ""), {"cooldown": "1m"}),
+    ],
+)
+def test_subscribe_takes_a_policy_as_options_or_json(tocsin, arguments, policy):
+    result = tocsin("subscribe", "with-policy", *arguments.split(), stdin=json.dumps(HOT))
+    assert result.returncode == 0, result.stderr
+    assert tocsin.records(tocsin.subscriptions)[-1][1]["alert"] == policy
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["a = 1", "--cooldown", "10"], 'use a duration such as "30s"'),
+        (["a = 1", "--count", "0", "--within", "1m"], "from 1 to 1,000"),
+        (["a = 1", "--per", "host"], "the policy has no rule"),
+        (["a = 1", "--alert", "{}"], "the policy has no rule"),
+        (["a = 1", "--alert", "null"], "expected a JSON object"),
+        (["a = 1", "--alert", "[" * 100_000], "expected a JSON object"),
+        (["a = 1", "--per", "\udcff", "--cooldown", "1m"], "UTF-8"),
+        (["@-", "--alert", "@-"], "stdin"),
+        ([PATTERN, "--cooldown", "1h"], "the record has an alert policy"),
+    ],
+    ids=range(9),
+)
+def test_a_bad_policy_is_rejected_before_connecting(arguments, message):
+    for command in (["subscribe", "s"], ["preview"]):
+        result = in_process(*command, *arguments, NO_BROKER, COLUMNS="300")
+        assert (result.exit_code in (1, 2), message in result.stderr) == (True, True), result.stderr
+
+
+def test_a_topic_in_avro_cannot_have_policies():
+    result = in_process("subscribe", "s", "a = 1", "--cooldown=1m", "--set=subscriptions.format=avro", NO_BROKER)
+    assert (result.exit_code, "Alert policies need subscriptions.format = json" in result.stderr) == (1, True)
+
+
+def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_path):
+    job = Indexing(broker.bootstrap_servers, tmp_path)
+    names = {
+        "kafka.bootstrap_servers": job.bootstrap,
+        "job.name": job.settings.job.name,
+        "job.checkpoint_dir": tmp_path,
+        "job.index_dir": job.settings.job.index_dir,
+        "topics.subscriptions": job.source,
+    }
+
+    def run(*arguments, stdin=""):
+        return in_process(*(f"--set={name}={value}" for name, value in names.items()), *arguments, stdin=stdin)
+
+    with library.Client(settings=job.settings) as client:
+        client.subscribe("hot", "load > 90", alert=HOT)
+        client.subscribe("plain", "load > 90")
+        job.start()
+        job.catch_up()
+        job.stop()
+        assert [one.alert for one in client.subscriptions()] == [HOT, None]
+        assert client.replace(client.subscriptions()).unchanged == 2
+        assert json.loads(run("subscriptions", "get", "hot").stdout)["alert"] == HOT
+        for command in (("subscriptions", "list"), ("index", "export")):
+            lines = run(*command).stdout
+            assert {one["id"]: one.get("alert") for one in map(json.loads, lines.splitlines())}["hot"] == HOT
+            assert "0 changed, 0 removed, 2 unchanged" in run("index", "import", "-", "--replace", stdin=lines).stderr
+        longer = library.Subscription("hot", "load > 90", alert=HOT | {"for": "6m"})
+        assert client.replace([longer, client.get("plain")]) == library.Replacement(0, 1, 0, 1)
+
+
+def test_the_tools_that_only_match_cover_policies_and_say_that_they_do_not_apply_them(tmp_path):
+    matcher, event = library.Matcher(), '{"load": 95, "host": "a"}'
+    matcher.add_many(
+        (f"s{n}", {"filter": "load > 90", "priority": n, "alert": HOT if n % 2 else None}) for n in range(30)
+    )
+    matcher.save(tmp_path)
+
+    def run(*arguments):
+        return index_commands.tocsin(tmp_path, *arguments, stdin=event)
+
+    report = json.loads(run("verify", "-", "--json").stdout)
+    assert (report["matches"], report["differing"]) == (30, 0)
+    report = json.loads(run("index", "verify", "--json").stdout)
+    assert (report["subscriptions"], report["damage"], report["broken"], report["differing"]) == (30, [], [], 0)
+    assert run("index", "stats").returncode == 0
+    assert [one.get("alert") for one in index_commands.records(run("similar", "load > 90", "--json"))[:2]] == [
+        None,
+        HOT,
+    ]
+    assert '\ts1\t(alert {"per":["host"],' in run("similar", "load > 90").stdout
+    assert run("explain", "s0", "-").stderr == ""
+    for arguments in (("explain", "s1", "-"), ("check", PATTERN, "-"), ("similar", PATTERN)):
+        assert "alert policy" in run(*arguments).stderr
+    previewed = run("preview", "load > 90", "-", "--cooldown", "1m", "--json")
+    assert (json.loads(previewed.stdout)["alerts"], "a file has no record times" in previewed.stderr) == (None, True)
+
+
+@pytest.fixture
+def publish(fresh):
+    """Publish events as (partition, minute, key, load), where minute 60 is now."""
+    fresh("topics")
+    start = int(time.time() * 1000) - 3_600_000
+
+    def send(*events):
+        records = [
+            {"partition": partition, "timestamp": start + minute * 60_000, "key": key, "value": f'{{"load": {load}}}'}
+            for partition, minute, key, load in events
+        ]
+        fresh.produce(fresh.events, [record | {"headers": {"site": "x"}} for record in records])
+
+    return send
+
+
+def alerts(fresh, *options):
+    return json.loads(fresh("preview", "load > 90", "--json", *options).stdout)["alerts"]
+
+
+def test_a_preview_merges_the_partitions_by_time_and_keeps_their_order(fresh, publish):
+    publish((0, 0, "a", 95), (0, 58, "a", 95), (0, 50, "a", 5), (1, 1, "b", 95))
+    assert alerts(fresh) is None
+    assert alerts(fresh, "--per", "$headers.site", "--count", "2", "--within", "5m")["firing"] == 1
+    assert alerts(fresh, "--per", "$key", "--silence", "10m", "--resolved") == {
+        "events": 4, "matches": 3, "seconds": 58 * 60, "firing": 0, "silent": 2, "resolved": 1, "keys": 2,
+    }  # fmt: skip
+    assert fresh("preview", "load > 90", "--per", "$key", "--on-change", "--resolved").stdout.splitlines()[1] == (
+        "the policy would have sent 3 alerts for 2 keys (2 firing, 1 resolved), from 4 events over 0:58:00, of which 3 "
+        "matched"
+    )
+    assert "no event has lod; did you mean load?" in fresh("preview", "load > 9", "--per=lod", "--cooldown=1m").stdout
+
+
+def test_the_gaps_of_a_sample_are_no_silence(fresh, publish):
+    """The sample has all of partition 1, but only the last four minutes of partition 0."""
+    publish((1, 0, "a", 95), *((0, minute, "a", 95) for minute in range(60)))
+    found = alerts(fresh, "--silence", "10m", "--sample", "5")
+    assert (found["events"], found["silent"]) == (4, 0)
