@@ -9,6 +9,7 @@ from typing import Annotated
 import typer
 
 from tocsin._distribution import VERSION
+from tocsin.stream.commands.admin.alerts_reset import alerts_reset
 from tocsin.stream.commands.admin.explain import explain
 from tocsin.stream.commands.admin.index_compact import index_compact
 from tocsin.stream.commands.admin.index_export import index_export
@@ -178,6 +179,16 @@ _add(
 )
 _add(subscriptions_get, INSPECT_PANEL, "tocsin subscriptions get late-jfk", name="get", to=subscriptions)
 _add(subscriptions_top, INSPECT_PANEL, "tocsin subscriptions top --limit 10", name="top", to=subscriptions)
+
+alerts = typer.Typer(no_args_is_help=True)
+app.add_typer(
+    alerts,
+    name="alerts",
+    help="Maintain the state of alert policies.",
+    epilog=_epilog("tocsin alerts reset"),
+    rich_help_panel=MAINTAIN_PANEL,
+)
+_add(alerts_reset, MAINTAIN_PANEL, "tocsin alerts reset --yes", name="reset", to=alerts)
 
 terms = typer.Typer(no_args_is_help=True)
 app.add_typer(

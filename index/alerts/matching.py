@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -19,15 +18,10 @@ MAX_KEY_BYTES = 32_000_000
 """A block with more bytes of keys than this counts as having too many matches."""
 
 
-class PolicyMatches(NamedTuple):
-    """All matches of a block, and by row, ascending, the events that the alert state needs."""
+def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = None) -> dict[int, AlertEvent]:
+    """Match a block without top-k, and return the events that the alert state needs by row, ascending.
 
-    found: MergedMatches
-    events: dict[int, AlertEvent]
-
-
-def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = None) -> PolicyMatches:
-    """Match a block without top-k. Every segment of the snapshot must hold subscriptions with policies.
+    Every segment of the snapshot must hold subscriptions with policies.
 
     Raises
     ------
@@ -68,11 +62,10 @@ def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = Non
                 raise TooManyMatches
 
     times = block.time.tolist()
-    events = {
+    return {
         row: AlertEvent(times[row], None if times[row] == NO_TIME else times[row], groups[row], observed[row])
         for row in sorted(groups.keys() | observed.keys())
     }
-    return PolicyMatches(found, events)
 
 
 def _shapes(snapshot: Snapshot, found: MergedMatches) -> tuple[list[KeyShape], npt.NDArray[np.int32]]:

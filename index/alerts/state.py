@@ -45,12 +45,12 @@ class AlertState:
 
     Attributes
     ----------
-    evicted
-        The number of entries that this object has evicted.
+    evicted, suppressed
+        The entries that this object has evicted, and the matches that it has kept from notifying.
     """
 
     def __init__(self, memory_bytes: int = DEFAULT_MEMORY_BYTES) -> None:
-        self.evicted = 0
+        self.evicted = self.suppressed = 0
         self._slots: dict[bytes, int] = {}
         self._definitions: list[Definition | None] = []
         self._free: list[int] = []
@@ -101,12 +101,6 @@ class AlertState:
         """Return a copy of each slot's subscription, and its `AlertStatistics` as a row of an array."""
         return list(self._definitions), self._tables.rules[: len(self._definitions), _STATISTICS]
 
-    def resets(self, changed: Iterable[Definition], removed: Iterable[bytes]) -> bool:
-        """Return whether `update` would discard the state of any subscription."""
-        return any(id_ in self._slots for id_ in removed) or any(
-            (old := self.get(new.id)) is not None and old.policy != new.policy for new in changed
-        )
-
     def update(self, changed: Sequence[Definition], removed: Iterable[bytes] = ()) -> None:
         """Remove some subscriptions, and add or replace others. One keeps its state unless its policy changes."""
         for id_ in removed:
@@ -145,6 +139,7 @@ class AlertState:
             self._reserve(largest)
             step = apply_steps(flat.steps, step, self._tables)
             firings += self._take_output(flat, events)
+        self.suppressed += flat.candidates - sum(firing.status == "firing" for firing in firings)
         return sorted(firings, key=lambda firing: (firing.cause, firing.subscription.id))
 
     def advance(self, clock: int) -> Iterator[list[Firing]]:

@@ -19,11 +19,15 @@ _last_match_decoder = msgspec.msgpack.Decoder(tuple[bytes, AlertEvent])
 
 
 class FlatEvents(NamedTuple):
-    """The kernel's input, and for each of its groups the position of the event and the key."""
+    """The kernel's input, and for each of its groups the position of the event and the key.
+
+    ``candidates`` is the number of matches that either fire or are suppressed, which those of ``silence`` never do.
+    """
 
     steps: Steps
     events: list[int]
     keys: list[bytes]
+    candidates: int
 
 
 def flatten(events: Sequence[AlertEvent], first: int, slots: Mapping[bytes, int], rules: Int64s) -> FlatEvents:
@@ -50,7 +54,8 @@ def flatten(events: Sequence[AlertEvent], first: int, slots: Mapping[bytes, int]
             slot[step] = at.OBSERVATION
     group_of_step = np.repeat(np.arange(len(sizes)), sizes)
     known = np.flatnonzero(slot >= 0)
-    for number in np.unique(group_of_step[known[rules[slot[known], at.SILENCE] != 0]]).tolist():
+    awaiting = known[rules[slot[known], at.SILENCE] != 0]
+    for number in np.unique(group_of_step[awaiting]).tolist():
         data[number] = _encode_last_match(keys[number], events[owners[number]])
 
     groups = np.empty((len(sizes), at.GROUP_COLUMNS), np.int64)
@@ -65,7 +70,8 @@ def flatten(events: Sequence[AlertEvent], first: int, slots: Mapping[bytes, int]
     groups[:, at.DATA_STOP] = np.cumsum(words)
     groups[:, at.DATA_START] = groups[:, at.DATA_STOP] - words
     joined = np.frombuffer(bytearray().join(data), "<i8")
-    return FlatEvents(Steps(slot, np.array(scores, np.int64), group_of_step, groups, joined), owners, keys)
+    steps = Steps(slot, np.array(scores, np.int64), group_of_step, groups, joined)
+    return FlatEvents(steps, owners, keys, len(known) - len(awaiting))
 
 
 def decode_last_match(arena: Int64s, blob: int) -> tuple[bytes, AlertEvent]:

@@ -65,7 +65,7 @@ class MatcherAlerts:
 def alert_events(snapshot: Snapshot, block: EventBlock) -> dict[int, AlertEvent]:
     """Return the events of a block that any policy of the snapshot needs, by row."""
     alerting = snapshot.with_policies
-    return {} if alerting is None else match_policies(alerting, block).events
+    return {} if alerting is None else match_policies(alerting, block)
 
 
 def _to_alert(firing: Firing) -> Alert:

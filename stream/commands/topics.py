@@ -10,10 +10,12 @@ from tocsin.stream.commands.support.options import ConfigOption, SetOption, load
 def topics(context: typer.Context, config: ConfigOption = None, overrides: SetOption = None) -> None:
     """Create missing topics and validate existing ones.
 
-    Prints the names of the topics that clients use, and creates the job's state topic too.
+    Prints the names of the topics that clients use, and creates the job's internal topics too.
     'tocsin run' does the same checks at startup.
     """
     settings = load(context, config, overrides)
+    from tocsin.schemas.errors import TocsinError
+    from tocsin.stream.kafka.alert_topic import open_alert_topic
     from tocsin.stream.kafka.clients import BrokerMetadata, connect
     from tocsin.stream.kafka.output_topics import check_output_topics
     from tocsin.stream.kafka.state_topic import open_state_topic
@@ -29,3 +31,7 @@ def topics(context: typer.Context, config: ConfigOption = None, overrides: SetOp
             print_message(f"created {name}")
     with BrokerMetadata(settings) as ends:
         open_state_topic(settings, ends, print_message)
+        try:
+            open_alert_topic(settings, ends)
+        except TocsinError as error:
+            print_message(f"warning: the job cannot apply alert policies: {error}")

@@ -6,7 +6,7 @@ from tocsin.index.storage import failpoints
 from tocsin.index.storage.failpoints import VARIABLE
 from tocsin.stream.commit.trace import TRACE
 
-__all__ = ["PLACES", "TASK_PLACES", "VARIABLE", "reach"]
+__all__ = ["ALERT_PLACES", "PLACES", "TASK_PLACES", "VARIABLE", "reach"]
 
 PLACES = (
     "subscriptions.recorded",
@@ -23,6 +23,16 @@ PLACES = (
 
 TASK_PLACES = ("task.initialized", "task.produced", "task.offsets-sent", "task.committed")
 """The failpoints of a task that commits, in protocol order."""
+
+ALERT_PLACES = (
+    "alerts.changed",
+    "alerts.unmarked",
+    "alerts.produced",
+    "alerts.offsets-sent",
+    "alerts.committed",
+    "alerts.snapshot",
+)
+"""The failpoints of a job with alert policies, in protocol order."""
 
 
 def reach(place: str) -> None:

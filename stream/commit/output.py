@@ -79,7 +79,7 @@ class TransactionalOutput:
     settings
         The brokers, output topics, job name and transaction timeout.
     query
-        ``events`` or ``subscriptions``. With the job's name it forms the transactional id and the consumer group.
+        ``events``, ``subscriptions`` or ``alerts``. With the job's name it forms the transactional id and the group.
     source
         The topic that the query reads and commits offsets for. With a comma-separated list, offsets are keyed by slot.
     partitions
@@ -178,6 +178,30 @@ class TransactionalOutput:
         with self._busy:
             self._transact(fill)
         return self._writer.letters
+
+    def commit_at(self, part: Sequence[Row], offsets: Offsets, metadata: str) -> CommitResult:
+        """Commit rows, offsets and new `metadata` in one transaction.
+
+        Raises
+        ------
+        TocsinError
+            As for `commit`.
+        """
+        began = time.monotonic()
+
+        def fill() -> None:
+            self._writer.letters = Counter()
+            self._writer.write(part)
+            self._reach("produced")
+            call_with_retries(self._send_offsets, offsets, metadata)
+            self._reach("offsets-sent")
+
+        with self._busy:
+            self._transact(fill)
+            self.committed.update(offsets)
+            self.metadata = metadata
+        self._reach("committed")
+        return CommitResult(time.monotonic() - began, self._writer.letters)
 
     def keep_alive(self) -> None:
         """Commit the committed offsets again if the query has been idle for a while. Any thread may call this.
@@ -322,8 +346,8 @@ class TransactionalOutput:
     def _reach(self, place: str) -> None:
         failpoints.reach(f"{self._query}.{place}")
 
-    def _send_offsets(self, end: Offsets) -> None:
-        extra = (self.metadata,) if self.metadata else ()
+    def _send_offsets(self, end: Offsets, metadata: str = "") -> None:
+        extra = (metadata or self.metadata,) if metadata or self.metadata else ()
         positions = [TopicPartition(*self._source.locate(slot), end[slot], *extra) for slot in sorted(end)]
         self._producer.send_offsets_to_transaction(positions, self._group.consumer_group_metadata(), REQUEST_SECONDS)
 

@@ -10,8 +10,9 @@ import msgspec
 from confluent_kafka import Producer
 
 from tocsin.schemas.records import DeadLetter
-from tocsin.stream.config.query_names import state_topic_of
+from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.encoding.alert_log import split_message
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.workers import rows
@@ -37,6 +38,7 @@ class RecordWriter:
         self._notifications = settings.topics.notifications
         self._dead_letters = settings.topics.dead_letters
         self._state = state_topic_of(settings)
+        self._alert_log = alert_topic_of(settings)
         self._topics = topics
         self._producer = producer
 
@@ -87,6 +89,9 @@ class RecordWriter:
             self._write_dead_letter(_letter_decoder.decode(value))
         elif kind == Kind.STATE:
             self.send(self._state, key, value or None, [], partition=0)
+        elif kind == Kind.ALERT_LOG:
+            for piece in split_message(value, self._topics.record_bytes[self._alert_log] - len(key or b"")):
+                self.send(self._alert_log, key, piece, [], partition=0)
         else:
             return False
         return True

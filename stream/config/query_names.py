@@ -1,4 +1,4 @@
-"""The names of the two streaming queries, of their consumer groups and of the state topic."""
+"""The names of the two streaming queries, of their consumer groups and of the internal topics."""
 
 from __future__ import annotations
 
@@ -10,6 +10,9 @@ EVENTS: Final = "events"
 SUBSCRIPTIONS: Final = "subscriptions"
 """The names appear in group ids, transactional ids, metric labels, and checkpoint and spool paths."""
 
+ALERTS: Final = "alerts"
+"""The alert stage is no Spark query, but commits like one."""
+
 
 def group_of(settings: Settings, query: str) -> str:
     """Return a query's consumer group id, which is also its transactional id."""
@@ -19,3 +22,8 @@ def group_of(settings: Settings, query: str) -> str:
 def state_topic_of(settings: Settings) -> str:
     """Return the name of the job's state topic. By default, a prefixed ACL on the subscriptions topic covers it."""
     return settings.topics.state_topic(settings.job.name)
+
+
+def alert_topic_of(settings: Settings) -> str:
+    """Return the name of the job's alert log. By default, a prefixed ACL on the subscriptions topic covers it."""
+    return settings.topics.alert_topic(settings.job.name)

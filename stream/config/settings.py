@@ -204,6 +204,8 @@ def _check_consistency(settings: Settings, sources: Mapping[str, str]) -> None:
         )
     if (state := settings.topics.state_topic(settings.job.name)) in names:
         raise TocsinError(f"topics.state must name a topic of its own, not {state}")
+    if (alerts := settings.topics.alert_topic(settings.job.name)) in (*names, state):
+        raise TocsinError(f"topics.alerts must name a topic of its own, not {alerts}")
     for format_ in (settings.events.format, settings.subscriptions.format, settings.notifications.format):
         if format_.endswith("_registry"):
             _check_registry(format_, settings.registry, sources)

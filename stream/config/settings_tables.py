@@ -96,6 +96,13 @@ class Topics(msgspec.Struct, frozen=True, kw_only=True):
             "commas. A subscription that names any other topic becomes a dead letter."
         ),
     ] = None
+    alerts: Annotated[
+        TopicName | None,
+        Meta(
+            description="Topic in which the job keeps the matches and the state of alert policies. By default its name "
+            "is SUBSCRIPTIONS.alerts-NAME."
+        ),
+    ] = None
 
     @property
     def notification_topics(self) -> tuple[str, ...]:
@@ -110,7 +117,14 @@ class Topics(msgspec.Struct, frozen=True, kw_only=True):
 
     def state_topic(self, job: str) -> str:
         """Return the name of a job's state topic."""
-        return self.state or f"{self.subscriptions}.state-{re.sub(r'[^A-Za-z0-9._-]', '-', job)}"
+        return self.state or self._internal_topic("state", job)
+
+    def alert_topic(self, job: str) -> str:
+        """Return the name of a job's alert log."""
+        return self.alerts or self._internal_topic("alerts", job)
+
+    def _internal_topic(self, kind: str, job: str) -> str:
+        return f"{self.subscriptions}.{kind}-{re.sub(r'[^A-Za-z0-9._-]', '-', job)}"
 
 
 class Events(msgspec.Struct, frozen=True, kw_only=True):
@@ -336,6 +350,13 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         ),
     ] = 8_000_000
     spark_ui: Annotated[bool, Meta(description="Whether to serve Spark's web UI. The job logs its URL.")] = False
+    alert_memory_bytes: Annotated[
+        Annotated[int, Meta(ge=100_000, le=100_000_000_000)],
+        Meta(
+            description="Limit on what alert policies remember, in the driver's memory. A key takes at least 128 "
+            "bytes. At the limit, the subscriptions that use the most lose their least recently matched keys."
+        ),
+    ] = 2_000_000_000
 
 
 class Matching(msgspec.Struct, frozen=True, kw_only=True):

@@ -18,7 +18,7 @@ from tocsin.stream.config.settings import Settings
 
 FILE = "match-counts.db"
 
-ROWS_AT_ONCE = 300
+ROWS_AT_ONCE = 190
 """Rows per statement. Older versions of SQLite allow 999 parameters."""
 
 BUSY_SECONDS = 10.0
@@ -30,6 +30,7 @@ SCHEMA = """
     CREATE TABLE IF NOT EXISTS counts (
         id BLOB PRIMARY KEY, matches INTEGER NOT NULL, millis INTEGER NOT NULL
     ) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS alerts (id BLOB PRIMARY KEY, keys, alerts, suppressed, evicted) WITHOUT ROWID;
 """
 """A write-ahead log would need shared memory, which network file systems lack."""
 
@@ -40,6 +41,29 @@ class MatchCount(msgspec.Struct, frozen=True):
     id: str
     matches: int
     last_match: datetime
+
+
+class AlertCount(msgspec.Struct, frozen=True):
+    """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set."""
+
+    id: str
+    keys: int
+    alerts: int
+    suppressed: int
+    evicted: int
+
+
+def alert_counts(settings: Settings, ids: Iterable[str]) -> dict[str, AlertCount] | None:
+    """Return the statistics of those subscriptions that have an alert policy. Otherwise like `match_counts`."""
+    chunks = _chunks(id_.encode(errors="surrogatepass") for id_ in ids)
+    with _reading(settings) as db:
+        if db is None or not db.execute("SELECT 1 FROM sqlite_master WHERE name = 'alerts'").fetchone():
+            return None  # an earlier release has no such table
+        return {
+            id_.decode(): AlertCount(id_.decode(), *values)
+            for chunk in chunks
+            for id_, *values in db.execute(f"SELECT * FROM alerts WHERE id IN ({_placeholders('?', chunk)})", chunk)
+        }
 
 
 def match_counts(settings: Settings, ids: Iterable[str]) -> dict[str, MatchCount] | None:
@@ -79,6 +103,17 @@ class CountStore:
                     list(chain.from_iterable(chunk)),
                 )
 
+    def set_alerts(self, counts: Iterable[tuple[Any, ...]], removed: Iterable[bytes] | None) -> None:
+        """Delete the alert statistics of some ids, or of all, and then store rows with the fields of `AlertCount`."""
+        with self._transaction() as db:
+            if removed is None:
+                db.execute("DELETE FROM alerts")
+            for chunk in _chunks(removed or ()):
+                db.execute(f"DELETE FROM alerts WHERE id IN ({_placeholders('?', chunk)})", chunk)
+            for chunk in _chunks(counts):
+                values = _placeholders("(?, ?, ?, ?, ?)", chunk)
+                db.execute(f"REPLACE INTO alerts VALUES {values}", list(chain.from_iterable(chunk)))
+
     def ids_after(self, last: bytes, limit: int) -> list[bytes]:
         """Return the first ``limit`` ids that are greater than ``last``."""
         with self._transaction() as db:
@@ -102,17 +137,26 @@ class CountStore:
 
 
 def _select(settings: Settings, clauses: Iterable[tuple[str, Sequence[object]]]) -> list[MatchCount] | None:
+    with _reading(settings) as db:
+        if db is None:
+            return None
+        return [
+            MatchCount(id_.decode(), matches, EPOCH + timedelta(milliseconds=millis))
+            for clause, parameters in clauses
+            for id_, matches, millis in db.execute(f"SELECT id, matches, millis FROM counts {clause}", parameters)
+        ]
+
+
+@contextmanager
+def _reading(settings: Settings) -> Iterator[sqlite3.Connection | None]:
     file = Path(settings.job.checkpoint_dir).absolute() / FILE
     with _explained(file):
         if not file.exists() or not file.stat().st_size:
-            return None
+            yield None
+            return
         # Not read-only, because the first reader after a crash rolls the journal back.
         with closing(sqlite3.connect(f"{file.as_uri()}?mode=rw", BUSY_SECONDS, uri=True)) as db:
-            return [
-                MatchCount(id_.decode(), matches, EPOCH + timedelta(milliseconds=millis))
-                for clause, parameters in clauses
-                for id_, matches, millis in db.execute(f"SELECT id, matches, millis FROM counts {clause}", parameters)
-            ]
+            yield db
 
 
 @contextmanager

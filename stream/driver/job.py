@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING
 from tocsin._distribution import VERSION
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
+from tocsin.stream.alerts.feed import AlertFeed
+from tocsin.stream.alerts.stage import StageContext
 from tocsin.stream.commit.progress import Stopping
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.common.lock import FolderLock
@@ -38,7 +40,7 @@ from tocsin.stream.spark.gateway import NOTICE_SECONDS
 from tocsin.stream.spark.heartbeat import Heartbeat, wake
 from tocsin.stream.spark.kernel_cache import ensure_compiled
 from tocsin.stream.spark.session import spark_session
-from tocsin.stream.startup.config_checks import check_host, check_settings
+from tocsin.stream.startup.config_checks import check_host, check_settings, notification_encoding
 from tocsin.stream.startup.preparation import Preparation, StartupState
 from tocsin.stream.startup.recovery import recover
 
@@ -126,8 +128,23 @@ class Job:
         ensure_compiled(self._settings.job.engine, log_to_file(self._settings), self._stop, self._reporter.log)
 
     def _run(self, ends: clients.BrokerMetadata) -> None:
+        prepared = Preparation(self._settings, self._place, self._checkpoint, ends, self._reporter.log).prepare()
+        with closing(self._alert_feed(prepared, ends)) as alerts:
+            self._run_spark(prepared, ends, alerts)
+
+    def _alert_feed(self, prepared: StartupState, ends: clients.BrokerMetadata) -> AlertFeed:
+        """Return the feed. If there is an alert state, the stage recovers it while Spark starts."""
+        settings, log = self._settings, prepared.alert_log
+        assert log is not None
+        encoding, instruments = notification_encoding(settings), self._instruments.alerts
+        context = StageContext(settings, encoding, self._checkpoint, prepared.progress, instruments, self._reporter.log)
+        alerts = AlertFeed(context, log.topic, self._place.address, prepared.events_output, ends)
+        if log.resumed is not None:
+            alerts.start(*log.resumed)
+        return alerts
+
+    def _run_spark(self, prepared: StartupState, ends: clients.BrokerMetadata, alerts: AlertFeed) -> None:
         settings = self._settings
-        prepared = Preparation(settings, self._place, self._checkpoint, ends, self._reporter.log).prepare()
         self._enter_state("starting Spark")
         spark = spark_session(settings)
         if (page := spark.sparkContext.uiWebUrl) is not None:
@@ -137,19 +154,33 @@ class Job:
         try:
             if self._stop.requested:
                 raise Stopping
-            self._match(spark, queries, prepared, ends)
+            self._match(spark, queries, prepared, ends, alerts)
         except Stopping:
             pass
         finally:
+            alerts.stop_clock()
             queries.shut_down()
 
     def _match(
-        self, spark: SparkSession, queries: RunningQueries, prepared: StartupState, ends: clients.BrokerMetadata
+        self,
+        spark: SparkSession,
+        queries: RunningQueries,
+        prepared: StartupState,
+        ends: clients.BrokerMetadata,
+        alerts: AlertFeed,
     ) -> None:
         """Load the subscriptions, start the event query, and supervise both until a stop is requested."""
         settings, topics = self._settings, self._settings.topics
         plans = QueryPlans(
-            settings, self._place, self._checkpoint, ends, prepared, self._metrics, self._reporter.log, self._counts
+            settings,
+            self._place,
+            self._checkpoint,
+            ends,
+            prepared,
+            self._metrics,
+            self._reporter.log,
+            self._counts,
+            alerts,
         )
         beats = Heartbeat(spark, settings.job.heartbeat_seconds, self._metrics.idle_seconds)
         with beats, ExitStack() as later, self._stop_on_error(queries):
@@ -158,13 +189,23 @@ class Job:
             await_load(prepared.progress, ends.of(topics.subscriptions), queries, self._stop, self._enter_state)
             if not settings.job.master.startswith("local"):  # takes a minute on hosts without cached kernels
                 await_workers(awake, queries, self._stop)
+            self._await_alert_state(alerts)
             compactor = later.enter_context(self._compactor())  # after the load, which merges would slow down
             self._metrics.begin_at(prepared.events_output.committed)
             queries.start(plans.events(), clients.spark_options(settings))
             self._ready()
-            watch = self._watch(queries, compactor, prepared, ends)
+            watch = self._watch(queries, compactor, prepared, ends, alerts)
             while not self._stop.wait(0.1):
                 watch.poll()
+
+    def _await_alert_state(self, alerts: AlertFeed) -> None:
+        if alerts.is_recovering():
+            self._enter_state("recovering the alert state")
+        while alerts.is_recovering():
+            alerts.check()
+            self._state.tick()
+            if self._stop.wait(0.05):
+                raise Stopping
 
     @contextmanager
     def _stop_on_error(self, queries: RunningQueries) -> Iterator[None]:
@@ -202,7 +243,12 @@ class Job:
         return Compactor(self._place.address, self._output_file, engine, analyser, self._instruments.merged)
 
     def _watch(
-        self, queries: RunningQueries, compactor: Compactor, prepared: StartupState, ends: clients.BrokerMetadata
+        self,
+        queries: RunningQueries,
+        compactor: Compactor,
+        prepared: StartupState,
+        ends: clients.BrokerMetadata,
+        alerts: AlertFeed,
     ) -> Supervisor:
         return Supervisor(
             self._place.address,
@@ -216,6 +262,7 @@ class Job:
             self._instruments,
             self._metrics,
             self._reporter,
+            alerts,
         )
 
     @property

@@ -8,6 +8,7 @@ from pathlib import Path
 from tocsin.index.segments.manifest import latest, latest_since
 from tocsin.index.tools.compaction_process import DAMAGED
 from tocsin.index.tools.inspection import find_damage
+from tocsin.stream.alerts.feed import AlertFeed
 from tocsin.stream.common.offsets import SourceTopics
 from tocsin.stream.common.stop import StopRequest
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS
@@ -41,6 +42,8 @@ class Supervisor:
         The job's stop request. An exit of the merge process is expected during a stop.
     state, instruments, metrics, reporter
         The health state, the metrics and the log to update.
+    alerts
+        The alert stage's feed.
     """
 
     index: str
@@ -54,6 +57,7 @@ class Supervisor:
     instruments: Instruments
     metrics: Metrics
     reporter: Reporter
+    alerts: AlertFeed | None = None
 
     def poll(self) -> None:
         """Run the checks once, and report the metrics if they are due.
@@ -67,6 +71,8 @@ class Supervisor:
         self.queries.check()
         self.prepared.subscriptions_output.keep_alive()
         self.prepared.events_output.keep_alive()
+        if self.alerts is not None:
+            self.alerts.check()
         self.state.tick()
         self._watch_batches()
         exited = self.compactor.keep_running()
@@ -110,6 +116,8 @@ class Supervisor:
         indexed, subscriptions_end = progress.indexed, self.ends.of(subscriptions)
         self.prepared.removals.update(indexed, subscriptions_end)
         self.instruments.lag(subscriptions, subscriptions_end, indexed)
+        if self.alerts is not None and (alert_lag := self.alerts.lag()) is not None:
+            self.instruments.lag(*alert_lag)
         self.reporter.report(
             self.metrics.take(manifest.version),
             lag(events.join(ends), position),

@@ -33,11 +33,15 @@ def check_acls(settings: Settings, ends: clients.BrokerMetadata) -> None:
     for topic, right in required_acls(settings).items():
         check_topic_acl(settings, ends, topic, right)
     for query in (EVENTS, SUBSCRIPTIONS):
-        group = group_of(settings, query)
-        _find_coordinator(settings, group)
-        with clients.BrokerMetadata(settings) as once:
-            if not once.ask(partial(_may_read, group), group):
-                raise missing_acl_error(settings, "Read", "group", group)
+        check_group_acl(settings, group_of(settings, query))
+
+
+def check_group_acl(settings: Settings, group: str) -> None:
+    """Raise TocsinError unless the job may use a consumer group."""
+    _find_coordinator(settings, group)
+    with clients.BrokerMetadata(settings) as once:
+        if not once.ask(partial(_may_read, group), group):
+            raise missing_acl_error(settings, "Read", "group", group)
 
 
 def check_topic_acl(settings: Settings, ends: clients.BrokerMetadata, topic: str, right: str) -> None:

@@ -12,7 +12,7 @@ from confluent_kafka.admin import ConfigResource, ResourceType
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.common.wording import LogFunction
-from tocsin.stream.config.query_names import state_topic_of
+from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.dead_letter_record import Headers, header_bytes, record_bytes
@@ -74,7 +74,7 @@ class OutputTopics:
     Attributes
     ----------
     producer
-        That configuration, with batches that fit every topic, the state topic too.
+        That configuration, with batches that fit every topic, the internal ones too.
     record_bytes
         The maximum size of a record's key, value and headers, by topic.
     """
@@ -85,7 +85,7 @@ class OutputTopics:
         configs = _describe(settings)
         self._compacted = {topic for topic, config in configs.items() if config.compacted}
         own = int(producer["message.max.bytes"])
-        limits = dict.fromkeys((*_names(settings), state_topic_of(settings)), own) | {
+        limits = dict.fromkeys(_with_internal(settings), own) | {
             topic: min(own, config.max_bytes) for topic, config in configs.items()
         }
         self.record_bytes = {topic: record_bytes(limit) for topic, limit in limits.items()}
@@ -130,10 +130,14 @@ def _names(settings: Settings) -> tuple[str, ...]:
     return *settings.topics.notification_topics, settings.topics.dead_letters
 
 
+def _with_internal(settings: Settings) -> tuple[str, ...]:
+    return *_names(settings), state_topic_of(settings), alert_topic_of(settings)
+
+
 def _describe(settings: Settings) -> dict[str, TopicConfig]:
     """Return the configurations that the brokers report. The job does not require permission to read them."""
     client, configs = clients.admin(settings), {}
-    resources = [ConfigResource(ResourceType.TOPIC, topic) for topic in (*_names(settings), state_topic_of(settings))]
+    resources = [ConfigResource(ResourceType.TOPIC, topic) for topic in _with_internal(settings)]
     for resource, answer in client.describe_configs(resources, request_timeout=clients.CONNECT_SECONDS).items():
         with suppress(KafkaException, KeyError):  # services that imitate Kafka may omit a setting
             entries = answer.result()

@@ -9,7 +9,7 @@ from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.config.query_names import state_topic_of
+from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka.clients import REQUEST_SECONDS, RETRY_SECONDS, admin, connect, request_or_raise
 from tocsin.stream.kafka.errors import as_acl_error, unreachable_error
@@ -21,6 +21,9 @@ COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": str(WEEK_MS)}
 
 Tombstones are kept for a week, Kafka's default retention for events; see `tocsin.stream.startup.tombstones`.
 """
+
+RETAINED = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+"""The alert log needs every record since the last snapshot, and the job deletes the others."""
 
 
 def ensure_topics(settings: Settings) -> None:
@@ -54,6 +57,25 @@ def ensure_state_topic(settings: Settings) -> None:
         As for `ensure_topics`.
     """
     _ensure(settings, {state_topic_of(settings): COMPACTED}, partitions=1)
+
+
+def ensure_alert_topic(settings: Settings) -> None:
+    """Create the alert log if it is missing, and check that Kafka keeps its records. One partition orders them.
+
+    Raises
+    ------
+    TocsinError
+        As for `ensure_topics`.
+    """
+    name, client = alert_topic_of(settings), admin(settings)
+    _ensure(settings, {name: RETAINED}, partitions=1)
+    for setting, wanted in RETAINED.items():
+        if (found := _setting(client, settings, name, setting)) != wanted:
+            raise TocsinError(
+                f"the topic {name} has {setting}={found}, so Kafka could delete alert state; change that with: "
+                f"kafka-configs.sh --bootstrap-server {settings.kafka.bootstrap_servers} --alter --entity-type topics "
+                f"--entity-name {name} --add-config {setting}={wanted}"
+            )
 
 
 def _ensure(settings: Settings, wanted: Mapping[str, dict[str, str]], partitions: int) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Final
 
 import numpy as np
@@ -21,7 +22,8 @@ from tocsin.index.indexing.merge_policy import LEVEL_ZERO
 from tocsin.index.segments.manifest import Manifest
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.common.offsets import Offsets
-from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS
+from tocsin.stream.config.query_names import ALERTS, EVENTS, SUBSCRIPTIONS
+from tocsin.stream.monitoring.alert_instruments import AlertInstruments
 from tocsin.stream.monitoring.weighted_histogram import WeightedHistogram
 from tocsin.stream.workers.rows import Counts
 
@@ -65,6 +67,7 @@ class Instruments:
         self._add_topics(registry)
         self._add_batches(registry)
         self._add_index(registry)
+        self.alerts = AlertInstruments(registry, partial(self.transaction, ALERTS))
         self._begin_at_zero()
 
     def _begin_at_zero(self) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import cached_property
 from time import perf_counter_ns
@@ -10,7 +11,9 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from tocsin.index.segments.manifest import latest_since
 from tocsin.index.segments.pins import pin_latest, unpin_before
+from tocsin.stream.alerts.feed import AlertFeed
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.checkpoint import batch_end_offsets, query_identity
 from tocsin.stream.commit.output import CommitResult
@@ -46,6 +49,7 @@ class EventBatches(QueryBatches):
     size: BatchSize | None = None
     counts: MatchRecorder | None = None
     barrier: Barrier = field(default_factory=Barrier)
+    alerts: AlertFeed | None = None
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Match and commit one micro-batch; safe to run again. The numbers are the steps of ``docs/delivery.md``."""
@@ -56,14 +60,17 @@ class EventBatches(QueryBatches):
             return
         events = distance(self.output.committed, end)
 
-        # 3. Wait for the index, and pin its latest version.
-        version = self._pinned_version(batch)
-        failpoints.reach("events.pinned")
-        waited = perf_counter_ns()
+        with nullcontext() if self.alerts is None else self.alerts.round():
+            # 3. Wait for the index, pin its latest version, and write its changed policies to the alert log.
+            version = self._pinned_version(batch)
+            failpoints.reach("events.pinned")
+            if self.alerts is not None:
+                self.alerts.record_changes(version)
+            waited = perf_counter_ns()
 
-        # 4 and 5. Match, and commit on the driver or in the tasks.
-        task = msgspec.structs.replace(self.task, version=version, committed=self.output.committed)
-        results, committed = self._match_and_commit(MatchPasses(self, frame, batch, end, task))
+            # 4 and 5. Match, and commit on the driver or in the tasks. A marker then ends the alert stage's round.
+            task = msgspec.structs.replace(self.task, version=version, committed=self.output.committed)
+            results, committed = self._match_and_commit(MatchPasses(self, frame, batch, end, task))
         done = perf_counter_ns()
 
         # 6. Release the earlier pins.
@@ -84,6 +91,18 @@ class EventBatches(QueryBatches):
             commit_ns=perf_counter_ns() - matched,
         )
 
+    def end_idle_round(self) -> None:
+        """Advance the alert clock between micro-batches if that is due. Like events, it waits for the subscriptions."""
+        if self.alerts is not None:
+            with self.alerts.idle() as is_due:
+                if is_due:
+                    known = self.progress.wait_for(self.subscriptions_end(), self.causality_timeout)
+                    with self.barrier.passed(self.progress, self.say):
+                        version = latest_since(self.task.index, known)
+                    self.progress.published(version, {})
+                    self.alerts.record_changes(version)
+                    self.alerts.end_round()
+
     def _match_and_commit(self, passes: MatchPasses) -> tuple[Rows, CommitResult]:
         """Return rows that include the micro-batch's summary, and the result of its commit."""
         tasks, end = self.tasks, passes.end
@@ -91,8 +110,12 @@ class EventBatches(QueryBatches):
         if tasks is None or limit is not None:
             results = passes.last(limit)
             if tasks is None or tasks.is_within_limit(results, end):
-                return results, self.output.commit(results, end)
-        return tasks.commit(passes, end)
+                marker = [] if self.alerts is None else self.alerts.marker_rows(end)
+                return results, self.output.commit([*results, *marker], end)
+        results, committed = tasks.commit(passes, end)
+        if self.alerts is not None:
+            self.alerts.end_round()
+        return results, committed
 
     def _pinned_version(self, batch: int) -> int:
         indexed_version = self.progress.wait_for(self.subscriptions_end(), self.causality_timeout)

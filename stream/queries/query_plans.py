@@ -6,6 +6,7 @@ import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from tocsin.stream.alerts.feed import AlertFeed
 from tocsin.stream.commit.checkpoint import create_checkpoint, last_batches
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.common.offsets import Offsets, SourceTopics
@@ -88,6 +89,8 @@ class QueryPlans:
         Record each micro-batch, and log a message.
     counts
         Keeps the match counts.
+    alerts
+        Feeds the alert stage.
     """
 
     settings: Settings
@@ -98,6 +101,7 @@ class QueryPlans:
     metrics: Metrics
     say: LogFunction
     counts: MatchRecorder | None = None
+    alerts: AlertFeed | None = None
 
     def subscriptions(self) -> QueryPlan:
         """Plan the subscription query. Its checkpoint is in the index's folder, so deleting that triggers a rebuild."""
@@ -105,6 +109,7 @@ class QueryPlans:
         topic = prepared.topics.subscriptions.topic
         partitions = self.ends.partitions(topic)
         checkpoint = self.place.progress
+        alert_log = None if prepared.alert_log is None else prepared.alert_log.topic
         task = IndexTask(
             index=self.place.address,
             topic=topic,
@@ -115,6 +120,7 @@ class QueryPlans:
             shards=job.shards,
             spool=self._spool(SUBSCRIPTIONS, partitions),
             output_topics=self.settings.topics.notification_topics,
+            alerts_unavailable=alert_log if isinstance(alert_log, str) else "",
         )
         batches = SubscriptionBatches(
             checkpoint,
@@ -173,7 +179,10 @@ class QueryPlans:
             size,
             counts=self.counts,
             barrier=Barrier() if prepared.state is None else prepared.state.barrier,
+            alerts=self.alerts,
         )
+        if self.alerts is not None:
+            self.alerts.on_tick = batches.end_idle_round
         limit = job.max_events_per_batch or MIN_EVENTS
         return replace(self._plan(topic, prepared.events_start, limit, checkpoint, batches, EVENTS_PAUSE_MS), size=size)
 

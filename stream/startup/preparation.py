@@ -22,6 +22,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.job_topics import JobTopics
 from tocsin.stream.kafka.state_topic import open_state_topic
 from tocsin.stream.kafka.topics import tombstone_retention_seconds
+from tocsin.stream.startup.alert_log import AlertLog, open_alert_log
 from tocsin.stream.startup.bindings import bind
 from tocsin.stream.startup.offset_checks import check_index
 from tocsin.stream.startup.positions import position_event_query, position_subscription_query
@@ -51,6 +52,8 @@ class StartupState:
         The latest accepted write of each subscription id.
     claim
         This run's exclusive right to commit events.
+    alert_log
+        The log of the alert policies.
     """
 
     topics: JobTopics
@@ -62,6 +65,7 @@ class StartupState:
     events_start: Offsets
     state: SubscriptionState | None = None
     claim: RunClaim | None = None
+    alert_log: AlertLog | None = None
 
 
 @dataclass(frozen=True, eq=False)
@@ -106,12 +110,15 @@ class Preparation:
         manifest, removals = self._usable_index(topics, subscriptions_output, retention)
         events_output = self._events_output(claim)  # the claim commits an offset, which would mislead the line above
         start = self._check_offsets(topics, events_output)
+        alert_log = open_alert_log(self.settings, self.ends, self.say)
+        if not isinstance(alert_log.topic, str):
+            topics = replace(topics, written=(*topics.written, alert_log.topic))
         writer = IndexWriter(self.place.address, str(topics.subscriptions), self.settings.job.shards)
         progress = IndexProgress(manifest.version, manifest.absorbed)
         loader = StateLoader(self.settings, self.place, topics.subscriptions, state_topic, self.ends, self.say)
         state = loader.load(subscriptions_output, writer, retention)
         outputs = subscriptions_output, events_output
-        return StartupState(topics, *outputs, writer, progress, removals, start, state, claim)
+        return StartupState(topics, *outputs, writer, progress, removals, start, state, claim, alert_log)
 
     def _check_folders(self, topics: JobTopics) -> None:
         """Check that index, checkpoint and topics belong together. This does not affect other jobs."""

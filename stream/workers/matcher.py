@@ -15,6 +15,8 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
+from tocsin.index.alerts.matching import match_policies
+from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.decoding.projection import projection_of
 from tocsin.index.engines import engine_named
@@ -26,6 +28,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.workers import rows, spool
+from tocsin.stream.workers.alert_rows import complete_events, log_rows
 from tocsin.stream.workers.entries import LAST_MILLIS
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, decode_batch
 from tocsin.stream.workers.match_task import MatchedBlock, MatchTask, Record
@@ -113,6 +116,10 @@ class MatchRun:
         self.counts.matches += len(matched.found.event)
         self.counts.dead_letters += len(matched.letters)
 
+    def report(self, events: list[AlertEvent]) -> Iterator[pa.RecordBatch]:
+        """Yield the rows of one block for the alert log."""
+        return log_rows(events, self.counts, self.tally)
+
     def marks(self, batch: pa.RecordBatch, always: bool = False) -> Iterator[pa.RecordBatch]:
         """Yield a commit boundary after ``batch``, if ``always`` is set or enough matches have accumulated."""
         if batch.num_rows and (
@@ -147,13 +154,15 @@ def _match_parts(
     run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch, decoded: EventBatch
 ) -> Iterator[pa.RecordBatch]:
     """Match a decoded block in parts, halving their size for the rest of the task if there are too many matches."""
-    start, counts = 0, run.counts
+    start, counts, most, alerting = 0, run.counts, run.task.matches_at_once, snapshot.with_policies
+    plain = snapshot if alerting is None else snapshot.without_policies
     while start < batch.num_rows:
         stop = min(start + run.events_at_once, batch.num_rows)
         started = perf_counter_ns()
         part = decoded.part(start, stop)
         try:
-            found = snapshot.match(part.block, run.task.matches_at_once)
+            found = plain.match(part.block, most)
+            for_policies = {} if alerting is None else match_policies(alerting, part.block, most)
         except TooManyMatches:
             run.events_at_once = (stop - start) // 2
             counts.match_ns += perf_counter_ns() - started
@@ -162,9 +171,10 @@ def _match_parts(
             observer(run.task.index, run.shard).see(part.block)
         matched = perf_counter_ns()
         letters = list(part.letters.values())
-        yield from run.answer(
-            MatchedBlock(snapshot, found, part.block, part.records, part.events, letters, part.copied, part.valid)
-        )
+        block = MatchedBlock(plain, found, part.block, part.records, part.events, letters, part.copied, part.valid)
+        yield from run.answer(block)
+        if for_policies:
+            yield from run.report(complete_events(run.task, block, for_policies))
         counts.records += stop - start
         counts.match_ns += matched - started
         counts.encode_ns += perf_counter_ns() - matched

@@ -57,15 +57,21 @@ def event_columns(task: MatchTask, matched: MatchedBlock, events: Int32s) -> tup
     if batch is None:
         batch = pa.record_batch(list(zip(*matched.records, strict=True)), schema=RECORD_SCHEMA)
     records = batch.select(["key", "partition", "offset", "millis"]).take(events)
+    references = column_format(task.encoding).references(task.topic, records)
+    payloads = event_payloads(task, matched._replace(batch=batch), events)
+    return records, EventColumns(records.column("key"), references, *payloads)
+
+
+def event_payloads(task: MatchTask, matched: MatchedBlock, events: Int32s) -> tuple[ByteRows | None, ByteRows | None]:
+    """Return the bodies and the headers that the notifications of the given events copy, if the job copies any."""
     bodies = headers = None
-    if task.include_event and task.decoding.format == "json":
-        bodies = ByteRows.of([_json_body(value) for value in batch.column("value").take(events).to_pylist()])
+    if task.include_event and task.decoding.format == "json" and matched.batch is not None:
+        bodies = ByteRows.of([_json_body(value) for value in matched.batch.column("value").take(events).to_pylist()])
     elif task.include_event:
         bodies = ByteRows.of([encode_event(matched.events[event]) for event in events.tolist()])
     if matched.copied:
         headers = ByteRows.of([bytes(matched.copied[event]) for event in events.tolist()])
-    references = column_format(task.encoding).references(task.topic, records)
-    return records, EventColumns(records.column("key"), references, bodies, headers)
+    return bodies, headers
 
 
 def _with_fields(

@@ -52,6 +52,8 @@ class Kind(IntEnum):
     """key: that of a notification record; value: its topic, headers and value, see `split_topic`."""
     MATCH_COUNTS = 21
     """value: the task's matches by subscription, from `MatchTally.take_encoded`."""
+    ALERT_LOG = 22
+    """key and value of a message of `tocsin.stream.encoding.alert_log`."""
     OVERFLOW = 97
     """Replaces the rest of an output that is too large to return to the driver."""
     OUTCOME = 98
@@ -62,6 +64,8 @@ class Kind(IntEnum):
     """From a shard. key: an event's key; value: its `EventHead` in MessagePack. Every shard with a match writes one."""
     CANDIDATE = 101
     """From a shard. score, key, value, topic: a match's fixed-point score, id, labels and topic."""
+    ALERT_EVENT = 102
+    """From a shard. value: an `AlertEvent` in MessagePack, with that shard's matches."""
 
 
 globals().update(Kind.__members__)  # earlier releases had these names in the module

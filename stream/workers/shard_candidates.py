@@ -14,6 +14,7 @@ import msgspec
 import numpy as np
 import pyarrow as pa
 
+from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.errors import TocsinError
@@ -100,6 +101,14 @@ class ShardRun(MatchRun):
             yield from _matches(self.task, matched)
         if matched.letters:
             yield _dead_letters(matched.letters)
+
+    def report(self, events: list[AlertEvent]) -> Iterator[pa.RecordBatch]:
+        """Yield a row for each event, which the merge stage joins with those of the other shards."""
+        places, offsets = np.array([event.origin[1:3] for event in events], np.int64).T.copy()
+        values = list(map(msgspec.msgpack.encode, events))
+        for start, stop in pieces(np.fromiter(map(len, values), np.int64, len(values))):
+            batch = rows.record_batch(Kind.ALERT_EVENT, [None] * (stop - start), values[start:stop])
+            yield _to_shuffle_rows(batch, places[start:stop].astype(np.int32), offsets[start:stop])
 
     def marks(self, batch: pa.RecordBatch, always: bool = False) -> Iterator[pa.RecordBatch]:
         """Yield nothing: the merge stage sets the commit boundaries."""

@@ -11,6 +11,7 @@ import msgspec
 import numpy as np
 import pyarrow as pa
 
+from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.slices import slice_indices
 from tocsin.index.segments.segment import MatchFields
@@ -19,12 +20,14 @@ from tocsin.stream.common.arrow_columns import distinct_rows, from_arrow, last_r
 from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.encoding.columns import EventColumns, MatchColumns
 from tocsin.stream.workers import rows, spool
+from tocsin.stream.workers.alert_rows import log_rows
 from tocsin.stream.workers.matcher import BOUNDARIES_PER_LIMIT, MatchTask
 from tocsin.stream.workers.notification_rows import notification_rows
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.shard_candidates import LAST, EventHead
 
 _head_decoder = msgspec.msgpack.Decoder(EventHead)
+_alert_event_decoder = msgspec.msgpack.Decoder(AlertEvent)
 
 
 def merge_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -79,6 +82,8 @@ class ShardMerger:
         self._mark_due = False
         self._runs: list[_Run] = []
         self._letters: list[pa.RecordBatch] = []
+        self._alert_parts: list[AlertEvent] = []  # of the current event
+        self._alert_events: list[AlertEvent] = []
 
     def answers(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         """Yield the rows of all events."""
@@ -109,6 +114,8 @@ class ShardMerger:
             self._add_matches(run)
         elif kind == Kind.HEAD:  # all shards' heads of an event are the same
             self._key, self._head = run["key"][0].as_py(), _head_decoder.decode(run["value"][0].as_py())
+        elif kind == Kind.ALERT_EVENT:
+            self._alert_parts += map(_alert_event_decoder.decode, run["value"].to_pylist())
         elif kind == Kind.DEAD_LETTER:
             self._rejected = True
             self.counts.dead_letters += 1
@@ -130,6 +137,9 @@ class ShardMerger:
         """Finish the current event, and emit commit boundaries about as often as unsharded matching does."""
         if self._place is None or self._place[1] == LAST:
             return
+        if self._alert_parts:
+            self._alert_events.append(_join_shards(self._alert_parts))
+            self._alert_parts = []
         if self._mark_due or self.counts.matches - self._marked > self._task.matches_at_once / BOUNDARIES_PER_LIMIT:
             self._mark_due, self._marked = False, self.counts.matches
             yield from self._flush()
@@ -142,7 +152,8 @@ class ShardMerger:
             self.tally.add(matches.fields.ids, np.bincount(matches.subscription))
             yield from notification_rows(self._task, matches)
         yield from self._letters
-        self._runs, self._letters = [], []
+        yield from log_rows(self._alert_events, self.counts, self.tally)
+        self._runs, self._letters, self._alert_events = [], [], []
 
 
 class _Run(NamedTuple):
@@ -152,6 +163,13 @@ class _Run(NamedTuple):
     head: EventHead
     rank: int
     candidates: pa.RecordBatch
+
+
+def _join_shards(parts: list[AlertEvent]) -> AlertEvent:
+    """Return one event with the matches of all shards. A run ends only if none of them has matched it."""
+    groups = [group for part in parts for group in part.groups]
+    observed = sorted({key for part in parts for key in part.observed})
+    return msgspec.structs.replace(parts[0], groups=groups, observed=observed)
 
 
 def _runs_of(batch: pa.RecordBatch) -> Iterator[tuple[int, int, int, int, int]]:

@@ -293,12 +293,13 @@ def test_a_job_whose_driver_commits_works_with_a_certificate_until_an_acl_is_rev
     secured.allow(CERTIFIED, _needed(topics))
     job = JobUnderTest(secured.mutual, topics, tmp_path, spark, **_certificate(secured))
     with started(job, secured.plain) as client:
-        client.subscribe({"s": {"filter": "a = 1"}, "bad": {"filter": "a ="}})
+        client.subscribe({"s": {"filter": "a = 1"}, "bad": {"filter": "a = 1", "alert": {"cooldown": "1m"}}})
         client.publish([{"a": 1}, {"a": 2}])
         client.await_committed(job.subscriptions_group, topics.subscriptions)
         client.await_committed(job.events_group, topics.events)
         assert [match["subscription"] for match in client.found] == ["s"]
-        assert [letter["tocsin.reason"] for letter in client.letters] == ["filter.syntax"]
+        assert [letter["tocsin.reason"] for letter in client.letters] == ["alert.unavailable"], "the ACLs lack its log"
+        assert re.search(r"alert log .*missing Create permission; grant it", client.letters[0]["tocsin.message"])
         secured.revoke(CERTIFIED, topic(topics.notifications, AclOperation.WRITE)[0])
         client.publish([{"a": 1}])
         assert job.process.wait(90) == 1, job.process.tail()

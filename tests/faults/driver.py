@@ -53,8 +53,10 @@ def on_signal(number, _):
 
 
 if __name__ == "__main__":
+    from tocsin.stream.alerts import stage
     from tocsin.stream.cli import main
 
+    stage.MIN_SNAPSHOT_BYTES = 50_000  # so that restarts find snapshots, and faults interrupt some
     signal.signal(CANCEL, on_signal)
     signal.signal(SPECULATE, on_signal)
     sys.exit(main())

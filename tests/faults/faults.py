@@ -111,7 +111,8 @@ def broker_killed(world: ProxiedWorld) -> None:
 def failpoint_reached(world: World) -> None:
     """Kill the process that reaches a random failpoint; restart the job if that was the driver."""
     job = world.job
-    world.reach(world.random.choice(failpoints.PLACES + STORAGE_PLACES), signal.SIGKILL)
+    places = failpoints.PLACES + STORAGE_PLACES + failpoints.ALERT_PLACES * 3 * world.has_policies
+    world.reach(world.random.choice(places), signal.SIGKILL)
     code = job.process.wait(0.5)
     if code == -signal.SIGKILL:
         job.await_gone()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import time
 from typing import Any
 
@@ -11,6 +12,7 @@ from confluent_kafka import KafkaException, Producer
 
 from tests.e2e.harness import Client, quiet, set_topic_config
 from tests.faults.history import History
+from tests.faults.policies import POLICIES, PolicyCheck
 from tests.faults.world import World
 
 IDS = 30
@@ -44,6 +46,7 @@ class Pending:
         assert error is None, error
         assert message.offset() is not None, "the event was acknowledged without its offset"
         self.place = (message.partition(), message.offset())
+        self.millis = message.timestamp()[1]
 
 
 class Generator:
@@ -55,6 +58,8 @@ class Generator:
         The current fault, which the history records with each event.
     aborted
         Number of aborted transactions; each contained an event and a subscription that matches everything.
+    policies
+        Checks the alerts, if the world has policies.
     """
 
     def __init__(self, world: World) -> None:
@@ -72,6 +77,10 @@ class Generator:
         self._topics = job.topics
         self._bootstrap = bootstrap
         self._transactional: Producer | None = None
+        self._numbers = itertools.count()
+        self.policies = PolicyCheck() if world.has_policies else None
+        if self.policies is not None:
+            self.client.subscribe(POLICIES)
 
     def run(self, seconds: float) -> None:
         """Generate load for the given number of seconds."""
@@ -111,12 +120,17 @@ class Generator:
         for one in pending:
             assert one.place is not None
             self.history.published(one.place, one.event, one.produced_at, self.during)
+            if self.policies is not None:
+                self.policies.published(one.place, one.event, one.millis)
 
     def close(self) -> None:
         self.client.close()
 
     def _send_event(self, producer: Producer, partition: int = -1) -> Pending:
         event = {"a": self._random.randrange(8), "b": self._random.randrange(10)}
+        if self.policies is not None:
+            partition = self._random.randrange(2) if partition < 0 else partition
+            event |= {"k": 10 * partition + self._random.randrange(3), "n": next(self._numbers)}
         return Pending(producer, self._topics.events, event, self.history.now, partition)
 
     def _change(self) -> None:
@@ -128,6 +142,9 @@ class Generator:
         else:
             self.client.subscribe({id_: {"filter": text}})
         self.history.changed(id_, text)
+        if self.policies is not None and self._random.random() < 0.2:  # an edit that must keep the state
+            edited = self._random.choice(sorted(POLICIES))
+            self.client.subscribe({edited: POLICIES[edited] | {"labels": {"edit": str(self.history.now)}}})
 
     def _replace_bystanders(self) -> None:
         """Add some subscriptions that match no event, and remove as many of the oldest."""

@@ -124,7 +124,9 @@ class History:
         self._versions = {id_: versions[-1:] for id_, versions in self._versions.items()}
 
     def _judge_event(self, verdict: Verdict, event: dict[str, Any], at: int, got: list[dict[str, Any]]) -> None:
-        text = json.dumps(event)
+        text = json.dumps(
+            {name: event[name] for name in event.keys() - {"k", "n"}}, sort_keys=True
+        )  # only policies read those
         scores = {n["subscription"]: n["score"] for n in got}
         for id_, times in Counter(n["subscription"] for n in got).items():
             for _ in range(times - 1):

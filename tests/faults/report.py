@@ -146,11 +146,12 @@ class Report:
         for line in [*skipped, *self.total.examples, *self.reasons]:
             console.print(line, markup=False)
 
-    def markdown(self, seed: int, commit: str = "driver", shards: int = 1) -> str:
+    def markdown(self, seed: int, commit: str = "driver", shards: int = 1, policies: bool = False) -> str:
         """Return the table as a Markdown page, with the command that reproduces it."""
         parts = "" if self.runs == 1 else f", in {self.runs} runs with `--resume`"
         options = {"brokers": self.brokers, "commit": commit, "shards": shards}
         given = [f"--{name} {value}" for name, value in options.items() if value not in (1, "driver")]
+        given += ["--policies"] * policies
         arguments = " ".join([*given, f"--seed {seed}"])
         lines = [
             "# Faults under load",

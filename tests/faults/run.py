@@ -1,7 +1,7 @@
 """Injects faults into a job under load and counts lost, duplicated and wrong notifications and stalls; all must be 0.
 
-Command: ``python -m tests.faults.run --faults 200 [--brokers 3] [--commit tasks] [--shards 2] [--seed 1]
-[--table FILE] [--resume FILE]``; ``make faults N=200``.
+Command: ``python -m tests.faults.run --faults 200 [--brokers 3] [--commit tasks] [--shards 2] [--policies]
+[--seed 1] [--table FILE] [--resume FILE]``; ``make faults N=200``.
 
 The job runs on local[2] with two partitions, reaches one broker through a proxy, and keeps its state on a small disk.
 One writer continuously publishes events and changes a few dozen subscriptions. Faults are 0.1 to 1 s apart. After each
@@ -13,6 +13,7 @@ With ``--brokers 3`` the job connects directly to a replicated cluster, the faul
 `tests.faults.cluster_faults`, and an exit of the job is a failure too.
 
 ``--commit`` sets ``job.commit``. With ``alternating``, each job that takes over uses another mode than the one before.
+``--policies`` adds subscriptions with alert policies of every kind, whose alerts are checked in the same way.
 """
 
 from __future__ import annotations
@@ -78,10 +79,10 @@ class Trial:
                 self._load.during = kind
                 self._load.run(self._world.random.uniform(0.1, 1.0))
                 self._inject(kind)
-                settled = self._settle(kind)
+                settled = self._settle(kind, is_last=number == faults - 1)
             self._report.seconds = self._before[0] + time.monotonic() - began
             if settled:
-                self._judge()
+                self._judge(is_last=number == faults - 1)
                 on_progress(self._report)
         if self._load.history.unsettled:
             self._judge()
@@ -91,9 +92,11 @@ class Trial:
     def close(self) -> None:
         self._load.close()
 
-    def _judge(self) -> None:
+    def _judge(self, is_last: bool = False) -> None:
         """Check the events since the last call, then drop them from the history."""
         report, load = self._report, self._load
+        if load.policies is not None:
+            report.verdicts.setdefault(load.during, Verdict()).add(load.policies.judge(load.client, is_last))
         for during, verdict in load.history.judge_each(load.client.matches_by_event()).items():
             report.verdicts.setdefault(during, Verdict()).add(verdict)
         for late in self._order.late(load.client.found):
@@ -115,12 +118,14 @@ class Trial:
             self._report.note_stuck(kind, str(error))
         self._load.acknowledge(pending)
 
-    def _settle(self, kind: str) -> bool:
+    def _settle(self, kind: str, is_last: bool) -> bool:
         """Wait until all events are committed, restarting an exited or stalled job; return False on giving up."""
         for _ in range(ATTEMPTS):
             job = self._world.job
             try:
                 self._catch_up()
+                if self._load.policies is not None:
+                    self._load.policies.await_alerts(self._load.client, with_silences=is_last)
                 return True
             except TocsinError as error:
                 self._restart(kind, error)
@@ -176,6 +181,7 @@ def run(
     before: Report | None = None,
     commit: str = "driver",
     shards: int = 1,
+    policies: bool = False,
 ) -> Report:
     """Run a trial with its own brokers, continuing the report ``before``, which gives their number.
 
@@ -185,9 +191,10 @@ def run(
     with (
         started_world(folder, seed + before.faults.total(), before.brokers, commit, shards) as world,
         contextlib.closing(world),
-        contextlib.closing(Trial(world, before)) as trial,
     ):
-        return trial.run(faults, kinds, minutes, on_progress)
+        world.has_policies = policies
+        with contextlib.closing(Trial(world, before)) as trial:
+            return trial.run(faults, kinds, minutes, on_progress)
 
 
 def main() -> int:
@@ -198,6 +205,7 @@ def main() -> int:
     cli.add_argument("--brokers", type=int, choices=KINDS, default=1, help="number of brokers (1)")
     cli.add_argument("--commit", choices=COMMITS, default="driver", help="who commits the notifications (driver)")
     cli.add_argument("--shards", type=count, default=1, help="number of shards of the index (1)")
+    cli.add_argument("--policies", action="store_true", help="add subscriptions with alert policies")
     cli.add_argument("--kinds", nargs="+", choices=[*KINDS[1], *KINDS[3]], help="fault kinds (all for these brokers)")
     cli.add_argument("--minutes", type=amount, default=math.inf, help="time limit for new faults (none)")
     cli.add_argument("--table", type=Path, help="write the table to this Markdown file")
@@ -213,7 +221,7 @@ def main() -> int:
     before = Report.load(options.resume) if resumes else Report(brokers=options.brokers)
     if before.brokers != options.brokers:
         raise TocsinError(f"{options.resume} is from a run with --brokers {before.brokers}; pass that, or another file")
-    printed = len(before.reasons)
+    printed, modes = len(before.reasons), (options.commit, options.shards, options.policies)
 
     def on_progress(report: Report) -> None:
         nonlocal printed
@@ -222,11 +230,10 @@ def main() -> int:
         if options.resume:
             report.save(options.resume)
         if options.table:
-            options.table.write_text(report.markdown(options.seed, options.commit, options.shards), encoding="utf-8")
+            options.table.write_text(report.markdown(options.seed, *modes), encoding="utf-8")
 
     with tempfile.TemporaryDirectory(prefix="tocsin-faults-") as folder:
-        limit, commit, shards = options.minutes, options.commit, options.shards
-        report = run(options.faults, options.seed, kinds, Path(folder), limit, on_progress, before, commit, shards)
+        report = run(options.faults, options.seed, kinds, Path(folder), options.minutes, on_progress, before, *modes)
     report.show()
     return 0 if report.good else 1
 

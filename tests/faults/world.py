@@ -63,6 +63,9 @@ class World:
     bystanders = 0
     """Number of subscriptions that match no event and are replaced continuously."""
 
+    has_policies = False
+    """Whether some subscriptions have alert policies."""
+
     def __init__(
         self,
         servers: str,

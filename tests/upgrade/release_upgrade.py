@@ -12,6 +12,7 @@ import pytest
 from benchmarks.support.releases import check_out, job_command
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.e2e.oracle import assert_notifications_are_the_oracles
+from tests.support.waiting import wait_for
 from tocsin.stream.commit import failpoints
 
 RELEASES = ["e1fd72c", "bb0707c"]
@@ -73,7 +74,6 @@ def test_a_killed_job_of_a_release_resumes_on_the_present_code(commit_id, releas
         job.start()
         client.await_committed(job.subscriptions_group, job.topics.subscriptions)
         client.await_committed(job.events_group, job.topics.events)
-        client.close()
 
         answered = zip(places, events, strict=True)
         assert_notifications_are_the_oracles(client, filters | {"added": "late = true"}, answered, top=JOB["top"])
@@ -81,6 +81,15 @@ def test_a_killed_job_of_a_release_resumes_on_the_present_code(commit_id, releas
         log = job.process.log.read_text()
         assert "there is no index" not in log, "the index was rebuilt from the topic"
         assert ("copying the subscriptions of the index to the state" in log) == (commit_id in WITHOUT_STATE_TOPIC)
+
+        client.found.clear()
+        client.subscribe({"once": {"filter": "new = true", "alert": {"cooldown": "forever"}}})
+        client.publish([{"new": True}] * 3)
+        client.await_committed(job.events_group, job.topics.events)
+        wait_for(lambda: client.poll() or client.found, PATIENCE, "the upgraded job sent no alert")
         assert job.stop() == 0
+        client.drain()
+        client.close()
+        assert [n["alert"]["status"] for n in client.found] == ["firing"]
     finally:
         job.clean_up()

@@ -114,4 +114,4 @@ def test_observed_keys_count_as_matches_in_a_block(most, key_bytes, monkeypatch)
     events = [Event(dict.fromkeys("abc", (1,)), time=1)] * 2
     with pytest.raises(TooManyMatches):
         matching.match_policies(index.snapshot(), EventBlock.from_events(events), most)
-    assert len(matching.match_policies(index.snapshot(), EventBlock.from_events(events[:1]), 1).events[0].observed) == 3
+    assert len(matching.match_policies(index.snapshot(), EventBlock.from_events(events[:1]), 1)[0].observed) == 3

@@ -1,0 +1,38 @@
+"""The alert clock: the latest moment for which all events that existed then have been committed."""
+
+from __future__ import annotations
+
+import threading
+
+from tocsin.stream.common.offsets import Offsets, covers
+
+GRACE = 5_000_000
+"""The microseconds that an event may take from its timestamp to its topic without a false silence."""
+
+MAX_READINGS = 1_024
+
+UNKNOWN = 0
+"""The clock until a reading has been reached. The state ignores a clock that is not later than its own."""
+
+
+class AlertClock:
+    """Readings of the event topics' end offsets that the job has not reached yet. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._readings: list[tuple[int, Offsets]] = []
+        self._clock = UNKNOWN
+        self._lock = threading.Lock()
+
+    def add(self, moment: int, ends: Offsets) -> None:
+        """Add end offsets that were requested after ``moment``. In a long backlog the readings are thinned out."""
+        with self._lock:
+            if len(self._readings) == MAX_READINGS:
+                del self._readings[::2]
+            self._readings.append((moment, ends))
+
+    def at(self, committed: Offsets) -> int:
+        """Return the clock, given that the events below these offsets are committed."""
+        with self._lock:
+            while self._readings and covers(committed, self._readings[0][1]):
+                self._clock = max(self._clock, self._readings.pop(0)[0] - GRACE)
+            return self._clock

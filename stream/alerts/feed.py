@@ -1,0 +1,242 @@
+"""The driver's writes to the alert log, and the two threads that run once the job has an alert policy."""
+
+from __future__ import annotations
+
+import threading
+import time
+import uuid
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+import msgspec
+import pyarrow as pa
+
+from tocsin.index.alerts.changes import Changes, ChangeTracker
+from tocsin.index.segments.deletions import read_deletions
+from tocsin.index.segments.manifest import SegmentEntry, read_manifest
+from tocsin.index.segments.segment_cache import SegmentCache
+from tocsin.index.storage.directory import IndexDirectory
+from tocsin.schemas.errors import TocsinError, first_line
+from tocsin.stream.alerts.clock import UNKNOWN, AlertClock
+from tocsin.stream.alerts.position import AlertOutput, Position
+from tocsin.stream.alerts.stage import AlertStage, StageContext
+from tocsin.stream.commit import failpoints
+from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.commit.progress import Stopping
+from tocsin.stream.common.offsets import Offsets, SourceTopics, at_least
+from tocsin.stream.encoding.alert_log import CHANGES_KEY, MARKER_KEY, ChangeList, Marker
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.topic_identity import TopicIdentity
+from tocsin.stream.workers import rows
+from tocsin.stream.workers.rows import Kind
+
+TICK_SECONDS = 1.0
+"""The interval at which the clock is read, and at which an idle job checks whether it must end a round."""
+
+IDLE_MARKER_SECONDS = 60.0
+"""An idle job without a due deadline writes a marker at this interval, which lets entries expire."""
+
+CHANGES_AT_ONCE = 2_000
+TRANSACTION_BYTES = 16_000_000
+
+STOP_SECONDS = 2.0
+
+
+class AlertFeed:
+    """Tells the alert stage about policies and rounds. Until an index version has a policy, it does nothing.
+
+    Parameters
+    ----------
+    context
+        What the stage needs.
+    log
+        The alert log, or the reason why the job cannot use it.
+    index
+        The index directory.
+    events
+        The event query's producer. Using it for changes and markers fences them as it fences the matches.
+    ends
+        Queries the brokers.
+    """
+
+    def __init__(
+        self,
+        context: StageContext,
+        log: TopicIdentity | str,
+        index: str,
+        events: TransactionalOutput,
+        ends: clients.BrokerMetadata,
+    ) -> None:
+        self._context, self._log, self._events, self._ends = context, log, events, ends
+        self._layout = IndexDirectory.of(index)
+        self._segments, self._tracker = SegmentCache(self._layout), ChangeTracker()
+        self._version, self._token = -1, ""
+        self._entries: list[SegmentEntry] | None = None
+        self._output: AlertOutput | None = None
+        self._stage: AlertStage | None = None
+        self._recovered_end = 0
+        self._clock, self._clock_stopping = AlertClock(), threading.Event()
+        self._marked_at: float | None = None
+        self._lock, self._is_open = threading.Lock(), False
+        self._threads: list[threading.Thread] = []
+        self._error: BaseException | None = None
+        self.on_tick: Callable[[], None] = lambda: None
+        """Called at every tick, in a thread of its own."""
+
+    def start(self, output: AlertOutput, position: Position) -> None:
+        """Start the stage, which first recovers its state, and the clock."""
+        self._recovered_end = self._ends.of_all_records(output.topic.topic)[0]
+        self._output, self._stage = output, AlertStage(self._context, output, position)
+        for name, work in (("alert-stage", self._stage.run), ("alert-clock", self._tick)):
+            self._threads.append(threading.Thread(target=self._guard, args=(work,), name=name, daemon=True))
+            self._threads[-1].start()
+
+    def is_recovering(self) -> bool:
+        """Return whether the stage has yet to apply some of what earlier runs wrote to the log."""
+        return self._stage is not None and self._stage.offset < self._recovered_end
+
+    @contextmanager
+    def round(self) -> Iterator[None]:
+        """Keep idle markers out while a micro-batch runs, and for good if it fails after some tasks have committed."""
+        with self._lock:
+            self._is_open = True
+            yield
+            self._is_open = False
+
+    @contextmanager
+    def idle(self) -> Iterator[bool]:
+        """Yield whether a round should end although no micro-batch is running. If so, none starts during the block."""
+        if not self._lock.acquire(blocking=False):
+            yield False
+            return
+        try:
+            yield not self._is_open and self._is_marker_due()
+        finally:
+            self._lock.release()
+
+    def record_changes(self, version: int) -> None:
+        """Write how the subscriptions with policies in an index version differ from those in the log.
+
+        Raises
+        ------
+        TocsinError
+            The version has policies and the job cannot use its log, or a transaction failed.
+        """
+        if version == self._version:
+            return
+        entries = [
+            entry for entry in read_manifest(self._layout, version).segments if entry.segment.alerts and entry.alive
+        ]
+        if entries and self._stage is None:
+            self._start_first_use()
+        if self._stage is not None and entries != self._entries:
+            self._await_stage(self._stage)
+            segments = [(self._segments.get(entry), read_deletions(self._layout, entry)) for entry in entries]
+            self._segments.keep(entries)
+            self._write_changes(self._tracker.compare(segments, self._stage.state))
+        self._version, self._entries = version, entries
+
+    def marker_rows(self, end: Offsets) -> list[pa.RecordBatch]:
+        """Return the row that ends the round, if one is needed. It must commit with or after the offsets ``end``."""
+        if self._stage is None or (not self._entries and self._marked_at is not None):
+            return []
+        committed, self._marked_at = self._events.committed, time.monotonic()
+        clock = self._clock.at(committed | at_least(end, committed))
+        marker = Marker(clock, time.time_ns() // 1000, self._context.settings.job.alert_memory_bytes)
+        return [rows.record_batch(Kind.ALERT_LOG, [MARKER_KEY], [msgspec.msgpack.encode(marker)])]
+
+    def end_round(self) -> None:
+        """Write the marker in a transaction of its own, after all partitions have committed."""
+        for batch in self.marker_rows({}):
+            failpoints.reach("alerts.unmarked")
+            self._events.commit_rows([(Kind.ALERT_LOG, MARKER_KEY, batch.column("value")[0].as_py())])
+
+    def check(self) -> None:
+        """Raise the error that has ended a thread, and keep the stage's offsets from expiring."""
+        self._raise_error()
+        if self._output is not None:
+            self._output.producer.keep_alive()
+
+    def lag(self) -> tuple[str, Offsets, Offsets] | None:
+        """Return the log's name, its end and the stage's position, or None if the stage is not running."""
+        if self._stage is None or self._output is None:
+            return None
+        topic = self._output.topic.topic
+        return topic, self._ends.of(topic), {0: self._stage.offset}
+
+    def stop_clock(self) -> None:
+        """End the idle rounds, before the event query's producer is closed."""
+        self._clock_stopping.set()
+
+    def close(self) -> None:
+        """Stop the threads. The next run delivers the alerts that are left."""
+        if self._stage is not None and self._output is not None:
+            self.stop_clock()
+            self._stage.stopping.set()
+            for thread in self._threads:
+                thread.join(STOP_SECONDS)
+            if not self._threads[0].is_alive():
+                self._output.producer.close()
+
+    def _start_first_use(self) -> None:
+        if isinstance(self._log, str):
+            raise TocsinError(f"the index has subscriptions with alert policies, but {self._log}")
+        self._events.commit_metadata()  # a job that has been replaced must not fence its successor
+        output = AlertOutput(self._context.settings, self._log)
+        self.start(output, output.read_position(self._ends) or output.reset(self._ends))
+
+    def _await_stage(self, stage: AlertStage) -> None:
+        """Wait until the stage has applied all changes, after which its subscriptions can be read without a lock."""
+        with stage.changed:
+            while self.is_recovering() or (self._token and stage.token != self._token):
+                stage.changed.wait(0.1)
+                self._raise_error()
+                self._context.progress.sleep(0.0)  # raises if the job is stopping
+
+    def _write_changes(self, changes: Changes) -> None:
+        pending, size = [], 0
+        for start in range(0, max(len(changes.changed), len(changes.removed)), CHANGES_AT_ONCE):
+            part, self._token = slice(start, start + CHANGES_AT_ONCE), uuid.uuid4().hex
+            value = msgspec.msgpack.encode(ChangeList(self._token, changes.changed[part], changes.removed[part]))
+            pending.append((int(Kind.ALERT_LOG), CHANGES_KEY, value))
+            if (size := size + len(value)) >= TRANSACTION_BYTES:
+                self._events.commit_rows(pending)
+                pending, size = [], 0
+        if pending:
+            self._events.commit_rows(pending)
+            failpoints.reach("alerts.changed")
+
+    def _is_marker_due(self) -> bool:
+        """Without a reading that has been reached, a micro-batch of an earlier run may be partly committed."""
+        clock = self._clock.at(self._events.committed)
+        if self._stage is None or clock == UNKNOWN or self.is_recovering():
+            return False
+        if self._marked_at is None or self._context.progress.version != self._version:
+            return True
+        is_overdue = (deadline := self._stage.next_deadline) is not None and deadline <= clock
+        return bool(self._entries) and (is_overdue or time.monotonic() > self._marked_at + IDLE_MARKER_SECONDS)
+
+    def _tick(self) -> None:
+        topics = SourceTopics(self._context.settings.topics.event_topics)
+        while not self._clock_stopping.wait(TICK_SECONDS):
+            moment = time.time_ns() // 1000
+            # High watermarks, because the events of an open transaction exist already.
+            self._clock.add(moment, topics.join({name: self._ends.of_all_records(name) for name in topics.names}))
+            self.on_tick()
+
+    def _guard(self, work: Callable[[], None]) -> None:
+        try:
+            work()
+        except Stopping:
+            pass
+        except BaseException as error:
+            self._error = self._error or error
+
+    def _raise_error(self) -> None:
+        if isinstance(self._error, TocsinError):
+            raise self._error
+        if self._error is not None:
+            name = type(self._error).__name__
+            raise TocsinError(
+                f"the alert stage failed: {name}: {first_line(self._error)}; restart the job"
+            ) from self._error

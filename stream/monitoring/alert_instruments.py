@@ -1,0 +1,47 @@
+"""The Prometheus metrics of the alert stage."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import get_args
+
+from prometheus_client import CollectorRegistry, Counter, Gauge
+
+from tocsin.schemas.records import AlertStatus
+from tocsin.stream.commit.output import CommitResult
+
+
+class AlertInstruments:
+    """Adds the metrics to a registry. ``transaction`` counts a commit among those of the queries."""
+
+    def __init__(self, registry: CollectorRegistry, transaction: Callable[[CommitResult], None]) -> None:
+        self.transaction = transaction
+        self._alerts = Counter("tocsin_alerts", "Alerts committed, by status.", ["status"], registry=registry)
+        self._suppressed = Counter(
+            "tocsin_alert_suppressed", "Matches that an alert policy kept from notifying.", registry=registry
+        )
+        self._evictions = Counter(
+            "tocsin_alert_evictions", "Alert keys that were evicted at the memory limit.", registry=registry
+        )
+        self._keys = Gauge("tocsin_alert_keys", "Keys that the alert policies remember.", registry=registry)
+        self._bytes = Gauge("tocsin_alert_state_bytes", "Size of the alert state.", registry=registry)
+        self._delay = Gauge(
+            "tocsin_alert_delay_seconds",
+            "Time from the latest round's matches to the commit of its alerts.",
+            registry=registry,
+        )
+        for status in get_args(AlertStatus):
+            self._alerts.labels(status)
+
+    def round(self, statuses: Mapping[str, int], suppressed: int, evicted: int, delay: float) -> None:
+        """Count a round whose alerts have been committed."""
+        for status, count in statuses.items():
+            self._alerts.labels(status).inc(count)
+        self._suppressed.inc(suppressed)
+        self._evictions.inc(evicted)
+        self._delay.set(max(delay, 0.0))
+
+    def state(self, keys: int, size: int) -> None:
+        """Set the size of the state."""
+        self._keys.set(keys)
+        self._bytes.set(size)

@@ -1,0 +1,59 @@
+"""Decides at startup whether the job can apply alert policies, and where its alert stage resumes."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import NamedTuple
+
+from confluent_kafka import Consumer, KafkaException
+
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.alerts.position import AlertOutput, Position
+from tocsin.stream.common.wording import LogFunction
+from tocsin.stream.config.query_names import ALERTS, alert_topic_of, group_of
+from tocsin.stream.config.settings import Settings
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.topic_identity import TopicIdentity
+
+
+class AlertLog(NamedTuple):
+    """The log or the reason why the job cannot use it, and the stage's producer and position if it has been used."""
+
+    topic: TopicIdentity | str
+    resumed: tuple[AlertOutput, Position] | None = None
+
+
+def open_alert_log(settings: Settings, ends: clients.BrokerMetadata, log: LogFunction) -> AlertLog:
+    """Open the alert log, and fence the stage of earlier runs. A job that has never had a policy runs without it.
+
+    Raises
+    ------
+    TocsinError
+        The alert state is lost or out of reach, or the brokers do not respond.
+    """
+    try:
+        output = AlertOutput.open(settings, ends)
+    except TocsinError as error:
+        cause = error.__cause__
+        if isinstance(cause, KafkaException) and cause.args[0].code() in clients.TRANSIENT_ERRORS:
+            raise
+        reason = (
+            f"the job cannot use its alert log {alert_topic_of(settings)}; correct this and restart the job: {error}"
+        )
+        if _has_offsets(settings):
+            raise TocsinError(reason) from error
+        log(f"warning: subscriptions with alert policies will be rejected, because {reason}")
+        return AlertLog(reason)
+    if (position := output.read_position(ends)) is not None:
+        return AlertLog(output.topic, (output, position))
+    output.producer.close()  # it would keep connections to all brokers
+    return AlertLog(output.topic)
+
+
+def _has_offsets(settings: Settings) -> bool:
+    """Return whether an earlier run has applied policies, as far as this one may know."""
+    with closing(Consumer(clients.group_reader(settings, group_of(settings, ALERTS)))) as group:
+        try:
+            return bool(clients.committed_offsets(group, settings.topics.subscriptions, [0]))
+        except KafkaException:
+            return False

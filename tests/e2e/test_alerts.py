@@ -1,0 +1,32 @@
+"""A running job applies a policy without any setting, and its clock advances while no events arrive."""
+
+from tests.e2e.harness import PATIENCE
+from tests.support.waiting import wait_for
+from tocsin.stream.counts.store import alert_counts
+
+
+def test_a_run_a_silence_and_a_plain_subscription_share_a_job(live):
+    job, client = live
+    run = {"filter": "load > 90", "alert": {"per": ["$key"], "on_change": True, "resolved": True}}
+    silence = {"filter": "load < 50", "alert": {"per": ["$key"], "silence": "1s"}}
+    client.subscribe({"hot": run, "quiet": silence, "plain": {"filter": "load > 96"}})
+    client.subscribe({"bad": {"filter": "load > 0", "alert": {"on_change": True}}})
+    places = client.send_all(job.topics.events, [("a", b'{"load": %d}' % load) for load in (95, 97, 40)])
+
+    def has_counted():
+        job.process.check()
+        client.poll()
+        counts = alert_counts(job.settings, ["hot", "quiet"]) or {}
+        return [count[1:] for count in map(tuple_of, counts.values())] == [(1, 2, 1, 0), (1, 1, 0, 0)]
+
+    wait_for(has_counted, PATIENCE, "the alerts were not counted")
+    client.drain()
+    found = [(n["subscription"], n["event"]["offset"], n.get("alert", {}).get("status")) for n in client.found]
+    first, second, third = (offset for _, offset in places)
+    wanted = [("hot", first, "firing"), ("hot", third, "resolved"), ("plain", second, None), ("quiet", third, "silent")]
+    assert sorted(found, key=lambda notification: notification[0]) == wanted
+    assert [letter["tocsin.reason"] for letter in client.letters] == ["alert.combination"]
+
+
+def tuple_of(count):
+    return count.id, count.keys, count.alerts, count.suppressed, count.evicted

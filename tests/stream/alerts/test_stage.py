@@ -1,0 +1,322 @@
+"""The job gives the oracle's alerts exactly once, whatever is killed or lost. Every restart loses all local files."""
+
+import heapq
+import json
+import random
+import time
+from collections import defaultdict
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
+from tests.e2e.harness import set_topic_config
+from tests.support.alert_workload import MINUTE, as_oracle_key, random_event, random_filter, random_policy
+from tests.support.stream.alerting_job import START_MILLIS, AlertingJob, match_shards
+from tests.support.waiting import wait_for
+from tocsin.index.reference.alert_oracle import AlertOracle, OracleAlert
+from tocsin.schemas.codecs.json_codec import decode_event
+from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.values import SCORE_SCALE
+from tocsin.stream.alerts import feed, rounds, snapshots, stage
+from tocsin.stream.alerts.clock import GRACE, MAX_READINGS, UNKNOWN, AlertClock
+from tocsin.stream.commands.admin.alerts_reset import alerts_reset
+from tocsin.stream.commit import failpoints, task_output
+from tocsin.stream.config.query_names import alert_topic_of
+from tocsin.stream.config.settings import load_settings
+from tocsin.stream.counts import recorder
+from tocsin.stream.counts.store import AlertCount, alert_counts
+from tocsin.stream.kafka import clients
+from tocsin.stream.queries import match_passes
+
+COOLDOWN = {"filter": "x = 1", "alert": {"cooldown": "10m"}}
+STAGE_PLACES = ["alerts.produced", "alerts.offsets-sent", "alerts.committed", "alerts.snapshot"]
+
+
+class Killed(BaseException):
+    pass
+
+
+@pytest.fixture
+def job_with(broker, tmp_path, monkeypatch):
+    monkeypatch.setattr(match_passes, "match_shards", match_shards)
+    monkeypatch.setattr(feed, "TICK_SECONDS", 3600.0)  # the tests move the clock
+    jobs = []
+    yield lambda *settings: jobs.append(AlertingJob(broker.bootstrap_servers, tmp_path, *settings)) or jobs[-1]
+    for job in jobs:
+        job.close()
+    task_output._groups.clear()
+
+
+@pytest.fixture
+def armed(monkeypatch):
+    """By failpoint, how often it is passed before it kills its thread. A task that is killed aborts nothing."""
+    places = {}
+
+    def reach(place):
+        if place in places:
+            places[place] -= 1
+            if places[place] < 0:
+                del places[place]
+                raise Killed
+
+    monkeypatch.setattr(failpoints, "reach", reach)
+    monkeypatch.setattr(task_output.PartitionOutput, "close", lambda self: None)
+    yield places
+    assert not places
+
+
+def batch_until_killed(job):
+    with pytest.raises((Killed, TocsinError)) as raised:  # noqa: PT012 (either thread can be killed)
+        job.run.batch()
+        job.run.settle()
+    assert raised.type is Killed or isinstance(raised.value.__cause__, Killed)
+
+
+def statuses(job):
+    return [
+        (n["subscription"], n["event"]["partition"], n["event"]["offset"], n["alert"]["status"]) for n in job.alerts()
+    ]
+
+
+def by_key(alerts):
+    grouped = defaultdict(list)
+    for alert in alerts:
+        grouped[alert.id, alert.key].append(alert)
+    return grouped
+
+
+@pytest.mark.parametrize(
+    ("commit", "shards", "places"),
+    [
+        ("driver", 1, ["alerts.changed", "events.produced", "events.offsets-sent", "events.committed", *STAGE_PLACES]),
+        ("tasks", 2, ["task.produced", "task.committed", "alerts.unmarked", "alerts.committed"]),
+        ("auto", 1, ["events.offsets-sent", "alerts.offsets-sent"]),
+        *(
+            pytest.param(commit, shards, [*first, "events.committed", *STAGE_PLACES], marks=pytest.mark.exhaustive)
+            for commit, shards, first in [
+                ("driver", 2, ["events.pinned", "alerts.changed", "events.produced", "events.offsets-sent"]),
+                ("tasks", 1, ["events.pinned", "alerts.changed", *failpoints.TASK_PLACES[1:], "alerts.unmarked"]),
+                ("auto", 2, ["events.pinned", "alerts.changed", "events.produced", "events.offsets-sent"]),
+            ]
+        ),
+    ],
+)
+def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, monkeypatch, commit, shards, places):
+    monkeypatch.setattr(stage, "MIN_SNAPSHOT_BYTES", 0)
+    monkeypatch.setattr(stage, "ALERTS_AT_ONCE", 8)
+    monkeypatch.setattr(rounds, "MEMORY_BYTES", 1_000)
+    monkeypatch.setattr(rounds, "STEPS_AT_ONCE", 50)
+    monkeypatch.setattr(snapshots, "PIECE_BYTES", 20_000)
+    monkeypatch.setattr(stage, "MESSAGE_COST", 10_000)
+    job = job_with(f"job.commit={commit}", f"job.shards={shards}", "job.max_matches_at_once=40", "job.top=1")
+    rng, oracle, wanted, minute = random.Random(f"{commit}{shards}"), AlertOracle(), [], 0
+    job.subscribe({"plain": {"filter": "x = 0"}})
+    job.start()
+    for place in [None, *places]:
+        edits = {f"s{rng.randrange(20)}": None for _ in range(2)}
+        for _ in range(3 if place else 20):
+            edits[f"s{rng.randrange(20)}"] = {"filter": random_filter(rng), "alert": random_policy(rng)}
+        for id_, subscription in job.subscribe(edits).items():
+            oracle.put(subscription) if subscription else oracle.remove(id_)
+        partitions = [[], []]
+        for _ in range(80):
+            minute += rng.random() < 0.2
+            partition, event, when = rng.randrange(2), random_event(rng), minute - rng.choice([0, 0, 0, 2])
+            partitions[partition].append((when, event, job.publish(partition, event, when)))
+        job.publish(0, b"no event", minute)
+        for when, event, origin in heapq.merge(*partitions, key=lambda published: published[0]):
+            wanted += oracle.process(
+                decode_event(json.dumps(event).encode(), START_MILLIS * 1000 + when * MINUTE), origin
+            )
+        if place is not None:
+            armed[place] = int(place in ("alerts.snapshot", "alerts.produced"))
+            batch_until_killed(job)
+            job.start()
+        job.run.batch()
+        job.run.advance(minute := minute + 2)
+        wanted += oracle.advance(START_MILLIS * 1000 + minute * MINUTE)
+        job.run.settle()
+    found = job.alerts()
+    alerts = [
+        OracleAlert(
+            n["subscription"],
+            n["alert"]["status"],
+            as_oracle_key(n["alert"]["key"]),
+            round(n["score"] * SCORE_SCALE),
+            (n["event"]["partition"], n["event"]["offset"]),
+        )
+        for n in found
+        if n["rank"] == 0
+    ]
+    assert by_key(alerts) == by_key(wanted)
+    assert len(wanted) > 50 * len(places)
+    assert sum(n["rank"] == 1 for n in found) == sum(b'"x": 0' in e["value"] for own in job.events for e in own)
+    assert job.run.ends.beginnings(alert_topic_of(job.settings))[0] > 0, "snapshots let the job delete records"
+
+
+def test_a_job_without_policies_writes_nothing_and_starts_no_thread(job_with):
+    job = job_with()
+    job.subscribe({"plain": {"filter": "x = 1"}})
+    job.publish(0, {"x": 1})
+    job.start().batch()
+    assert ["alert" in n for n in job.alerts()] == [False]
+    assert (job.run.feed._threads, job.run.ends.of_all_records(alert_topic_of(job.settings))) == ([], {0: 0})
+
+
+def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job_with, armed):
+    """The round stays open while the job is idle with one partition committed, and a new policy then ends it."""
+    job = job_with("job.commit=tasks")
+    job.subscribe({"pair": {"filter": "x = 1", "alert": {"count": 2, "within": "5m"}}})
+    for partition, minute in [(0, 0), (0, 60), (1, 1)]:
+        job.publish(partition, {"x": 1}, minute)
+    armed["task.committed"] = 0
+    job.start()
+    batch_until_killed(job)
+    job.subscribe({"other": COOLDOWN | {"filter": "y = 1"}})
+    job.start().advance(100)
+    assert statuses(job) == []
+    job.run.batch()
+    assert statuses(job) == [("pair", 1, 0, "firing")]
+
+    job.publish(0, {"x": 1}, 61)
+    job.publish(1, {"x": 1, "k": "a"}, 62)
+    armed["task.committed"] = 0
+    batch_until_killed(job)
+    job.subscribe({"pair": {"filter": "x = 1", "alert": {"per": ["k"], "cooldown": "1m"}}})
+    job.start().batch()
+    assert statuses(job)[1:] == [("pair", 0, 2, "firing"), ("pair", 1, 1, "firing")]
+    assert [n["alert"]["key"] for n in job.alerts()[1:]] == [{}, {"k": ["a"]}]
+
+
+def test_a_restart_delivers_unprocessed_matches_without_new_events_but_none_for_a_removed_id(job_with, armed):
+    job = job_with("job.commit=tasks")
+    job.subscribe({"kept": COOLDOWN, "removed": COOLDOWN})
+    job.publish(0, {"x": 1})
+    armed["alerts.unmarked"] = 0
+    job.start()
+    batch_until_killed(job)
+    job.subscribe({"removed": None})
+    job.start().advance(0)
+    assert statuses(job) == [("kept", 0, 0, "firing")]
+
+
+def test_a_backlog_raises_no_silence_and_a_removed_subscription_none_at_all(job_with):
+    job = job_with("job.include_event=true")
+    silence = {"filter": "x = 1", "alert": {"per": ["$key"], "silence": "5m", "resolved": True}}
+    job.subscribe({"quiet": silence, "removed": silence})
+    job.publish(0, {"x": 1}, 0, key=b"sensor")
+    job.start().batch()
+    job.publish(0, {"x": 1}, 4, key=b"sensor")
+    job.run.advance(8)
+    job.run.batch()
+    assert statuses(job) == []
+    job.subscribe({"removed": None})
+    job.run.advance(9)
+    job.publish(1, {"x": 1}, 20, key=b"sensor")
+    job.run.batch()
+    assert statuses(job) == [("quiet", 0, 1, "silent"), ("quiet", 1, 0, "resolved")]
+    silent, resolved = job.alerts()
+    assert ("event_body" in silent, resolved["event_body"]) == (False, {"x": 1})
+    assert (silent["alert"]["key"], silent["event"]["key"]) == ({"$key": ["sensor"]}, "sensor")
+
+
+def test_missing_and_future_timestamps_count_as_now_and_a_rewound_group_repeats_no_alert(job_with):
+    job, now = job_with(), time.time_ns() // 1_000_000
+    job.subscribe({"s": {"filter": "x = 1", "alert": {"per": ["k"], "cooldown": "2m"}}})
+    for key, first in [("missing", -1), ("future", now + 10**10)]:
+        for millis in (first, now + 60_000, now + 240_000):
+            job.publish(0, {"x": 1, "k": key}, millis=millis)
+    job.start().batch()
+    assert sorted(offset for _, _, offset, _ in statuses(job)) == [0, 2, 3, 5]
+    assert job.alerts()[0]["event"]["time"] is None
+    job.run.prepared.events_output.begin_at({0: 0})
+    job.start().batch()
+    assert len(job.alerts()) == 4
+
+
+@pytest.mark.parametrize(("format_", "emit"), [("json", "event"), ("avro", "match")])
+def test_an_alert_has_its_subscriptions_topic_and_labels_and_the_events_body(job_with, format_, emit):
+    topic = f"own-{random.getrandbits(48)}"
+    job = job_with(f"notifications.format={format_}", f"job.emit={emit}", f"topics.outputs={topic}")
+    job.subscribe({"a": COOLDOWN | {"labels": {"é": "1"}, "topic": topic}, "b": COOLDOWN})
+    job.publish(0, {"x": 1}, key=b"\xff")
+    job.start("job.include_event=true").batch()
+    job.run.settle()
+    a, b = sorted(job.output(topic), key=lambda record: record.key())
+    assert (a.key(), a.topic(), b.key(), b.topic()) == (b"a", topic, b"b", job.settings.topics.notifications)
+    details = {"key": {}, "status": "firing"}
+    if format_ == "json":
+        value = json.loads(a.value())
+        assert list(value) == ["event", "matches", "event_body", "alert"]
+        assert (value["matches"], value["alert"]) == (
+            [{"subscription": "a", "score": 1.0, "labels": {"é": "1"}}],
+            details,
+        )
+    else:
+        assert [(name, json.loads(value)) for name, value in b.headers()] == [("tocsin.alert", details)]
+        assert [(n["rank"], n["event_body"], n["event"]["key_base64"]) for n in job.alerts()] == [(0, {"x": 1}, "/w==")]
+
+
+def test_an_event_larger_than_a_record_and_evictions_are_replayed_identically(job_with, monkeypatch):
+    monkeypatch.setattr(recorder, "WRITE_SECONDS", 0.05)
+    monkeypatch.setattr(recorder, "PAUSE_PER_WORK", 0)
+    job = job_with("kafka.client.message.max.bytes=2000", "job.alert_memory_bytes=100000")
+    forever = {"filter": "x = 1", "alert": {"per": ["k"], "cooldown": "forever"}}
+    job.subscribe({f"subscription-{n}": forever for n in range(300)} | {"flood": forever | {"filter": "x = 2"}})
+    for event in [{"x": 1}, *({"x": 2, "k": k} for k in range(1_000))]:
+        job.publish(0, event)
+    job.start().batch()
+    assert len(job.alerts()) == job.run.metric("tocsin_alerts_total", status="firing") == 1_300
+    keys, evicted = job.run.metric("tocsin_alert_keys") - 300, job.run.metric("tocsin_alert_evictions_total")
+    assert keys + evicted == 1_000 > keys
+    for event in [{"x": 1}, {"x": 2, "k": 1_000 - keys}, {"x": 2, "k": 999 - keys}]:
+        job.publish(0, event)
+    job.start("job.alert_memory_bytes=200000").batch()
+    assert [n["alert"]["key"] for n in job.alerts() if n["event"]["offset"] > 1_000] == [{"k": [999 - keys]}]
+    assert (job.run.metric("tocsin_alert_suppressed_total"), job.run.metric("tocsin_alert_evictions_total")) == (301, 0)
+    reading = load_settings(None, [f"job.checkpoint_dir={job.run.checkpoint}"], {})
+    wanted = {"flood": AlertCount("flood", keys + 1, 1_001, 1, evicted)}
+    wait_for(lambda: alert_counts(reading, ["flood", "none"]) == wanted, 30, "the statistics were not written")
+
+
+def test_a_job_that_has_lost_its_log_or_its_offsets_starts_only_after_a_reset(job_with, broker):
+    job = job_with()
+    topic, admin, name = alert_topic_of(job.settings), clients.admin(job.settings), f"{job.settings.job.name}-alerts"
+
+    def move_offsets():
+        group = Consumer(clients.group_reader(job.settings, name))
+        group.commit(offsets=[TopicPartition(topic, 0, 0)], asynchronous=False)
+        group.close()
+
+    def delete_topic():
+        admin.delete_topics([topic])[topic].result()
+        wait_for(lambda: topic not in admin.list_topics(timeout=10).topics, 30, "the topic was not deleted")
+
+    job.subscribe({"s": COOLDOWN})
+    losses = [
+        (lambda: admin.delete_consumer_groups([name])[name].result(), "have expired or were deleted"),
+        (move_offsets, "were changed"),
+        (delete_topic, "was deleted|was recreated"),
+    ]
+    for number, (lose, cause) in enumerate(losses):
+        job.publish(0, {"x": 1})
+        job.start().batch()
+        assert len(job.alerts()) == number + 1
+        job.close()
+        lose()
+        with pytest.raises(TocsinError, match=rf"({cause}).*run 'tocsin alerts reset'"):
+            job.start()
+        alerts_reset(type("Context", (), {"obj": (None, [])}), yes=True, overrides=job.given)
+    set_topic_config(broker.bootstrap_servers, topic, "retention.ms", "1000000")
+    with pytest.raises(TocsinError, match=r"could delete alert state.*--add-config retention.ms=-1"):
+        job.start()
+
+
+def test_the_clock_waits_for_the_offsets_of_each_reading_in_bounded_memory():
+    clock = AlertClock()
+    for second in range(1, 5 * MAX_READINGS):
+        clock.add(GRACE + second, {0: second, 1: 7})
+    assert len(clock._readings) <= MAX_READINGS
+    assert clock.at({0: 10**6, 1: 6}) == UNKNOWN
+    assert 4_000 < clock.at({0: 4_100, 1: 7}) <= 4_100
+    assert clock.at({0: 10**6, 1: 7}) == clock.at({}) == 5 * MAX_READINGS - 1
