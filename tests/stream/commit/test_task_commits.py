@@ -295,3 +295,9 @@ def test_a_transaction_that_keeps_failing_stops_the_job_with_a_remedy(job, broke
     with pytest.raises(TocsinError, match=r"transaction of \w+-events:.*:0 failed: .*MSG_SIZE.*raise it"):
         run.batch(slots=[0])
     assert run.output._read_committed([1, 1]) == {0: 0, 1: 0}
+
+
+@pytest.mark.parametrize("commit", ["tasks", "auto"])
+def test_the_callback_interface_of_earlier_releases_still_commits(job, commit):
+    job.start(commit).batch_through_callback()
+    job.assert_delivered_once()

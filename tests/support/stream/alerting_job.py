@@ -1,4 +1,4 @@
-"""The event query's handler and the alert stage on a real broker, with the tasks in the test's process instead of Spark."""
+"""The event query's handler and the alert stage on a real broker, with the tasks in this process instead of Spark."""
 
 import json
 import pickle
@@ -72,7 +72,7 @@ class AlertingJob:
         """Add an event, and return its partition and offset. Only the end offsets of the real topic matter."""
         value, offset = event if isinstance(event, bytes) else json.dumps(event).encode(), len(self.events[partition])
         millis = START_MILLIS + 60_000 * minute if millis is None else millis
-        self.events[partition].append(dict(key=key, value=value, partition=partition, offset=offset, millis=millis))
+        self.events[partition].append(dict(zip(RECORDS.names, (key, value, partition, offset, millis), strict=True)))
         self._producer.produce(self.settings.topics.events, b"", partition=partition)
         return partition, offset
 
@@ -116,6 +116,8 @@ class Run:
             settings, place, self.checkpoint, self.ends, prepared, Metrics(self.instruments), say, None, self.feed
         )
         self.handler = plans.events().batches
+        (self.handler.checkpoint / "metadata").write_text('{"id":"query"}')
+        (self.handler.checkpoint / "offsets").mkdir(exist_ok=True)
         self.task = IndexTask(place.address, "", None, None, shards=settings.job.shards)
         self.index(job.subscriptions)
         if prepared.alert_log.resumed is not None:
