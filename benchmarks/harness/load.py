@@ -56,9 +56,13 @@ def consumer(bootstrap: str) -> Consumer:
 
 
 class LatencyProbe:
-    """Records the time from each event's publication to the arrival of its first notification."""
+    """Records the time from each event's publication to the arrival of its first notification.
 
-    def __init__(self, bootstrap: str, topic: str) -> None:
+    With ``rank`` 0, it records every alert instead.
+    """
+
+    def __init__(self, bootstrap: str, topic: str, rank: int = 1) -> None:
+        self._rank = rank
         self.arrivals: list[Arrival] = []
         self._stop = threading.Event()
         self.notifications = 0
@@ -96,7 +100,7 @@ class LatencyProbe:
                 now = time.time()
                 self.notifications += 1
                 answer = decode(message.value() or b"")
-                if answer.rank == 1:
+                if answer.rank == self._rank:
                     event = answer.event
                     self.arrivals.append(Arrival(event.time.timestamp(), now, event.partition, event.offset))
 

@@ -1,0 +1,7 @@
+"""Runs `benchmarks.alerts.run`."""
+
+from benchmarks.alerts.run import main
+from benchmarks.support.command import run
+
+if __name__ == "__main__":
+    run(main)

@@ -1,0 +1,87 @@
+"""Compares one job with and without policies: how fast it drains a backlog, and its latency."""
+
+from __future__ import annotations
+
+import itertools
+import signal
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import msgspec
+import numpy as np
+import psutil
+from rich.console import Console
+
+from benchmarks.harness.job import BenchJob, loading_seconds
+from benchmarks.harness.load import LatencyProbe, LoadGenerator
+from benchmarks.support import processes
+from tocsin.stream.jvm.broker import Broker
+from tocsin.stream.kafka import clients
+
+MATCHES = 10
+"""The matches of each event, and those of each alert key, of which the cooldown lets the first one through."""
+
+RATE = 1_000
+POLICY = {"per": ["k"], "cooldown": "1h"}
+
+
+class JobRound(msgspec.Struct, frozen=True):
+    """The events per second of a backlog until its last notification, and the median latency in milliseconds."""
+
+    has_policies: bool
+    events_per_second: float
+    p50: float
+
+
+def measure_job(subscriptions: int, backlog: int, seconds: int, rounds: int, console: Console) -> Iterator[JobRound]:
+    """Alternate between the same subscriptions without and with a policy. The first pair only warms the job up."""
+    groups, keys = subscriptions // MATCHES, itertools.count()
+    with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as folder, Broker() as broker:
+        job = BenchJob(broker.bootstrap_servers, Path(folder), "job.top=0", patience=loading_seconds(subscriptions))
+
+        def generator(events: int) -> closing[LoadGenerator]:
+            """Return events in which each of some new (group, key) pairs occurs `MATCHES` times."""
+            pairs = [b'{"g":%d,"k":"host-%d"}' % (n % groups, next(keys)) for n in range(events // MATCHES)]
+            blocks = (pairs[start : start + 100] * MATCHES for start in range(0, len(pairs), 100))
+            bodies = list(itertools.chain.from_iterable(blocks))
+            return closing(LoadGenerator(broker.bootstrap_servers, job.settings.topics.events, bodies))
+
+        with job, clients.BrokerMetadata(job.settings) as ends:
+            for number, has_policies in enumerate([False, True] * (rounds + 1)):
+                console.print(f"job, round {number // 2} of {rounds}, with{'' if has_policies else 'out'} policies")
+                fields = {"alert": POLICY} if has_policies else {}
+                bodies = ({"filter": f"g = {n % groups}"} | fields for n in range(subscriptions))
+                job.subscribe({f"s{n}": msgspec.json.encode(body) for n, body in enumerate(bodies)})
+                with generator(RATE * 2 * seconds) as load:
+                    load.steady(RATE, seconds)  # covers the indexing and the merges
+                    job.await_lag(0)
+                    with closing(
+                        LatencyProbe(broker.bootstrap_servers, job.settings.topics.notifications, 1 - has_policies)
+                    ) as probe:
+                        interval = load.steady(RATE, seconds)
+                        job.await_lag(0)
+                p50 = float(np.median(probe.latencies(interval[0] + seconds / 3, interval[1])))
+                with generator(backlog) as load:
+                    drained = _drain(job, ends, load, backlog, backlog * (1 if has_policies else MATCHES))
+                if number > 1:
+                    yield JobRound(has_policies, backlog / drained, p50)
+
+
+def _drain(job: BenchJob, ends: clients.BrokerMetadata, load: LoadGenerator, events: int, notifications: int) -> float:
+    """Publish a backlog while the job is suspended, and return the seconds until its notifications are committed."""
+    topic, driver = job.settings.topics.notifications, psutil.Process(job.pid)
+    goal, members = sum(ends.of(topic).values()) + notifications, [driver, *processes.children_of(driver)]
+    processes.send(signal.SIGSTOP, members)
+    try:
+        load.burst(events)
+    finally:
+        processes.send(signal.SIGCONT, members)
+    started = time.monotonic()
+    job.await_lag(0)
+    while sum(ends.of(topic).values()) < goal:
+        job.await_lag(0)  # raises if the job has exited
+        time.sleep(0.02)
+    return time.monotonic() - started
