@@ -1,4 +1,4 @@
-"""Runs `benchmarks.alerts.run`."""
+"""Entry point of ``python -m benchmarks.alerts``."""
 
 from benchmarks.alerts.run import main
 from benchmarks.support.command import run

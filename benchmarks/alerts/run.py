@@ -45,7 +45,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--keys", type=command.count, nargs="*", default=[100_000, 10_000_000], help="of the stage")
     options = parser.parse_args(argv)
     require_folder()
-    console, states, rounds = Console(), [], []
+    console, states, rounds = Console(), list[StateRow](), list[JobRound]()
     for keys in options.keys:
         console.print(f"stage, {keys:,} keys")
         states.append(measure_state(keys))
