@@ -9,6 +9,7 @@ from typing import NoReturn
 
 from tocsin.stream.client.sender import Sender
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.demo.alerts import partition_of
 from tocsin.stream.demo.workload import Workload
 
 SPEED = 3600
@@ -37,9 +38,9 @@ def replay_flights(settings: Settings, load: Workload, wait: Callable[[float], N
     with Sender(settings, settings.topics.events) as sender:
         while True:
             due, previous = time.monotonic(), departures[0]
-            for key, body, departure in zip(load.keys, load.bodies, departures, strict=True):
+            for key, body, flight, departure in zip(load.keys, load.bodies, load.flights, departures, strict=True):
                 due += min((departure - previous).total_seconds() / SPEED, MAX_PAUSE_SECONDS)
                 previous = departure
                 wait(max(0.0, due - time.monotonic()))
-                sender.send(key.encode(), body)
+                sender.send(key.encode(), body, partition=partition_of(flight))
             wait(MIN_ROUND_SECONDS)

@@ -57,7 +57,7 @@ def rarest_alerts(
 
 def alerts_table(alerts: Sequence[Alert], flights: Sequence[Mapping[str, Any]]) -> Table:
     """Return a table with one row per alert."""
-    title = "Example subscriptions with the fewest alerts, and the top alert of each"
+    title = "Example subscriptions with the fewest notifications, and the best of each"
     table = Table(title=title, box=box.SIMPLE_HEAD, title_justify="left")
     table.add_column("flight", no_wrap=True)
     table.add_column("route", no_wrap=True)
@@ -66,7 +66,7 @@ def alerts_table(alerts: Sequence[Alert], flights: Sequence[Mapping[str, Any]]) 
     table.add_column("subscription", style="cyan", no_wrap=True)
     table.add_column("description")
     table.add_column("score", justify="right", no_wrap=True)
-    table.add_column("alerts", justify="right", no_wrap=True)
+    table.add_column("times", justify="right", no_wrap=True)
     for times, event, notification in alerts:
         flight = flights[event]
         table.add_row(

@@ -15,6 +15,7 @@ from tocsin.index.block.engine import BlockEngine
 from tocsin.index.jit.compilation import compilation_of
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.demo import alerts
 from tocsin.stream.demo.check import Answer, Difference, find_differences
 from tocsin.stream.demo.display import Display
 from tocsin.stream.demo.interrupt import StopFlag, supervise
@@ -92,10 +93,12 @@ class _Demo:
             self._fetch_jars(stop)
             with self.display.step("preparing flights and subscriptions") as step:
                 load = build_workload(self.events, self.subscriptions, self.seed, stop.check)
-                step.update(note=f"{len(load.flights):,} flights, {len(load.subscriptions):,} subscriptions")
-            traffic = self._run_workload(load, folder, stop)
+                count = len(load.subscriptions) + len(alerts.EXAMPLES)
+                step.update(note=f"{len(load.flights):,} flights, {count:,} subscriptions")
+            expected = self._predict_alerts(load, stop) if self.serve is None else alerts.Alerts()
+            traffic = self._run_workload(load, expected.total(), folder, stop)
         wrong = self._verify(load, traffic, stop)
-        return self._report(load, traffic, wrong)
+        return self._report(load, traffic, wrong, expected)
 
     def _fetch_jars(self, stop: StopFlag) -> None:
         """Download the JARs of the broker and of Spark's Kafka connector, unless they are cached."""
@@ -108,7 +111,16 @@ class _Demo:
             broker_jars(report)
             connector_jars(report)
 
-    def _run_workload(self, load: Workload, folder: Path, stop: StopFlag) -> Traffic:
+    def _predict_alerts(self, load: Workload, stop: StopFlag) -> alerts.Alerts:
+        with self.display.step("applying the alert policies with the oracle", total=self.events) as step:
+
+            def progress(done: int) -> None:
+                stop.check()
+                step.update(done)
+
+            return alerts.expected_alerts(load.bodies, RATE, progress)
+
+    def _run_workload(self, load: Workload, alert_count: int, folder: Path, stop: StopFlag) -> Traffic:
         """Start the broker and the job, run the workload through them, and stop them."""
         broker = Broker(data=folder / "broker", log=folder / "broker.log")
         try:
@@ -116,16 +128,16 @@ class _Demo:
                 broker.start()
             stop.check()
             settings = demo_settings(folder, broker.bootstrap_servers, TOP)
-            traffic = Traffic(settings, load.keys, load.bodies)
+            traffic = Traffic(settings, load.keys, load.bodies, list(map(alerts.partition_of, load.flights)))
             with self.display.step("sending the subscriptions"):
                 ensure_topics(settings)
-                traffic.subscribe(load.subscriptions, lambda: _check_alive(stop, broker))
+                traffic.subscribe(load.subscriptions | alerts.alert_subscriptions(), lambda: _check_alive(stop, broker))
             self._await_kernels(broker, stop)
             with JobProcess(settings, folder) as job:
                 self._start(broker, job, stop)
                 if self.serve is not None:
                     self._serve(self.serve, settings, load, partial(_wait, stop, broker, job))
-                self._match(broker, job, traffic, stop)
+                self._match(broker, job, traffic, alert_count, stop)
                 with self.display.step("stopping the job and the broker"):
                     job.stop()
                     broker.stop()
@@ -166,7 +178,7 @@ class _Demo:
             self.display.say(f"the console is at {server.url}; press Ctrl-C to stop")
             replay_flights(settings, load, wait)
 
-    def _match(self, broker: Broker, job: JobProcess, traffic: Traffic, stop: StopFlag) -> None:
+    def _match(self, broker: Broker, job: JobProcess, traffic: Traffic, alert_count: int, stop: StopFlag) -> None:
         """Publish the events while consuming the notifications."""
         with self.display.step("matching", total=self.events) as step:
 
@@ -178,7 +190,7 @@ class _Demo:
                 step.update(published, f"{RATE:,.0f} events/s, {notified:,} notifications")
 
             try:
-                traffic.run(RATE, tick, progress)
+                traffic.run(RATE, tick, progress, alert_count)
             except TocsinError:
                 tick()  # if the broker or the job died, report that instead of a timeout
                 raise
@@ -197,18 +209,26 @@ class _Demo:
 
             return find_differences(subscriptions, events, found, TOP, progress)
 
-    def _report(self, load: Workload, traffic: Traffic, wrong: list[Difference]) -> int:
-        console = self.display.console
+    def _report(self, load: Workload, traffic: Traffic, wrong: list[Difference], expected: alerts.Alerts) -> int:
+        console, received = self.display.console, alerts.received_alerts(traffic.alerts)
+        wrong_alerts = alerts.describe_differences(expected, received, load.keys)
+        alert_figures = {
+            "alerts that the oracle expects of all events": f"{expected.total():,}",
+            "alerts missing or unexpected": f"{len(wrong_alerts):,}",
+        }
         console.print()
         console.print(alerts_table(rarest_alerts(traffic.answers, load.written), load.flights))
-        console.print(figures_table(self._figures(load, traffic, len(wrong))))
+        console.print(alerts.policies_table(traffic.alerts))
+        console.print(figures_table(self._figures(load, traffic, len(wrong)) | alert_figures))
         for difference in wrong[:SHOWN]:
             self.display.say(describe(difference, load.keys[difference.event]))
+        for line in wrong_alerts[:SHOWN]:
+            self.display.say(line)
         for letter in traffic.dead_letters[:SHOWN]:
             self.display.say(f"dead letter for {letter}")
         if self.keep is not None:
             self.display.say(f"settings, logs and data are in {self.keep}")
-        return 1 if wrong or traffic.dead_letters else 0
+        return 1 if wrong or wrong_alerts or traffic.dead_letters else 0
 
     def _figures(self, load: Workload, traffic: Traffic, wrong: int) -> dict[str, str]:
         checked = min(CHECKED, self.events)
@@ -219,7 +239,7 @@ class _Demo:
         ]
         return {
             "events": f"{len(load.flights):,}",
-            "subscriptions": f"{len(load.subscriptions):,}",
+            "subscriptions": f"{len(load.subscriptions) + len(alerts.EXAMPLES):,}",
             f"notifications (top {TOP} per event)": f"{len(traffic.latencies):,}",
             "events/s, published and matched": f"{len(load.flights) / traffic.seconds:,.0f}",
             "end-to-end latency, p50 and p99": percentiles(traffic.latencies),
