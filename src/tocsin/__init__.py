@@ -20,10 +20,11 @@ if TYPE_CHECKING:
     from tocsin.schemas.records import Notification
     from tocsin.stream.client.client import Client
     from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay, WaitTimeout
-    from tocsin.stream.counts.store import MatchCount
+    from tocsin.stream.counts.store import AlertCount, MatchCount
 
 __all__ = [
     "Alert",
+    "AlertCount",
     "AmbiguousQueryWarning",
     "Client",
     "DeadLetter",
@@ -50,6 +51,7 @@ __all__ = [
 
 _MODULES = {
     "Alert": "index.api.results",
+    "AlertCount": "stream.counts.store",
     "AmbiguousQueryWarning": "schemas.imports.bool_queries",
     "Client": "stream.client.client",
     "DeadLetter": "stream.client.results",

@@ -33,7 +33,7 @@ from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Repla
 from tocsin.stream.client.sender import Sender
 from tocsin.stream.client.streams import Stream, decode_matches, read_as_json
 from tocsin.stream.config.settings import Settings, load_settings
-from tocsin.stream.counts.store import MatchCount, match_counts, top_matches
+from tocsin.stream.counts.store import AlertCount, MatchCount, alert_counts, match_counts, top_matches
 
 WAIT_SECONDS = 30.0
 REPLACE_WAIT_SECONDS = 600.0
@@ -186,6 +186,10 @@ class Client(Closeable):
             ``job.checkpoint_dir``, where the job keeps the counts, has none on this host.
         """
         return self._counted(match_counts(self.settings, [conversion.check_id_type(id)])).get(id)
+
+    def alert_count(self, id: str) -> AlertCount | None:
+        """Return a policy's keys, alerts, suppressed matches and evictions, or None. It raises like `match_count`."""
+        return self._counted(alert_counts(self.settings, [conversion.check_id_type(id)])).get(id)
 
     def most_matched(self, limit: int = 20) -> list[MatchCount]:
         """Return the subscriptions with the most matches, in descending order. It raises like `match_count`."""

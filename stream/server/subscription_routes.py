@@ -13,7 +13,7 @@ from tocsin.index.api.results import Subscription
 from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.results import Receipt
-from tocsin.stream.counts.store import match_counts
+from tocsin.stream.counts.store import alert_counts, match_counts
 from tocsin.stream.server.backend import Backend, BackendParameter
 from tocsin.stream.server.policy_schema import AlertPolicy
 from tocsin.stream.server.request_rules import TIMEOUT, OptionalTimeout
@@ -48,11 +48,21 @@ class SubscriptionUpdate(SubscriptionRecord, kw_only=True):
     activity: Any = None
 
 
+class AlertActivity(msgspec.Struct):
+    """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set."""
+
+    keys: int = 0
+    alerts: int = 0
+    suppressed: int = 0
+    evicted: int = 0
+
+
 class Activity(msgspec.Struct):
-    """About how many matches of a subscription the job has delivered, and when it delivered the last one."""
+    """About how often a subscription has matched, and when it last did. Only one with a policy has ``alert``."""
 
     matches: int = 0
     last_match: datetime | None = None
+    alert: AlertActivity | msgspec.UnsetType = msgspec.UNSET
 
 
 class AcceptedSubscription(Subscription, frozen=True):
@@ -137,13 +147,19 @@ def _record_of(id_: str, body: bytes) -> bytes:
 
 
 def _with_activity(backend: Backend, subscriptions: list[Subscription]) -> list[AcceptedSubscription]:
-    counts = None
+    counts = alerts = None
     with suppress(TocsinError):  # damaged counts must not hide the subscriptions
         counts = match_counts(backend.settings, [subscription.id for subscription in subscriptions])
+        alerts = alert_counts(backend.settings, [one.id for one in subscriptions if one.alert is not None])
 
-    def activity(id_: str) -> Activity | None:
+    def activity(subscription: Subscription) -> Activity | None:
         if counts is None:
             return None
-        return Activity(counts[id_].matches, counts[id_].last_match) if id_ in counts else Activity()
+        count = counts.get(subscription.id)
+        found = Activity() if count is None else Activity(count.matches, count.last_match)
+        if subscription.alert is not None and alerts is not None:
+            own = alerts.get(subscription.id)
+            found.alert = AlertActivity(own.keys, own.alerts, own.suppressed, own.evicted) if own else AlertActivity()
+        return found
 
-    return [AcceptedSubscription(**msgspec.structs.asdict(one), activity=activity(one.id)) for one in subscriptions]
+    return [AcceptedSubscription(**msgspec.structs.asdict(one), activity=activity(one)) for one in subscriptions]

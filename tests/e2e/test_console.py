@@ -117,6 +117,49 @@ def test_a_subscription_is_saved_notified_explained_and_deleted_with_all_text_sh
     expect(entry).to_have_count(0)
 
 
+def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_status_and_key(page, api):
+    page.goto(api.url)
+    page.fill("#filter", "late > 80")
+    page.click("#policy summary")
+    page.get_by_label("On change").check()
+    expect(page.locator("#filter-error")).to_contain_text("Alert policy: on_change needs per")
+    page.fill("#policy [name=per]", "note, airport")
+    page.get_by_label("Resolved").check()
+    expect(page.locator("#preview")).to_contain_text("The policy would have sent")
+    page.fill("#id", "alerting")
+    page.click("#save")
+    entry = page.locator("#subscriptions li", has_text="alerting")
+    expect(entry.locator(".pill")).to_have_text("alert: per airport and note, on_change, resolved")
+
+    expect(page.locator("#live-state")).to_contain_text("live")
+    for late in (90, 95, 5):
+        api("POST", "/api/events?key=one-partition", {"airport": "SFO", "late": late, "note": MARKUP})
+    alerts = [f"{status} airport=SFO note={MARKUP}" for status in ("resolved", "firing")]
+    expect(page.locator("#notifications td:has(.pill)")).to_have_text(alerts)
+    page.locator("#notifications tr").first.click()
+    expect(page.locator("#explanation .notice")).to_have_text(
+        f"Alert {alerts[0]}. This explains the event that ended it."
+    )
+    expect(entry).to_contain_text("2 alerts · 1 suppressed")
+    assert page.locator("main :is(img, b, i)").count() == 0
+
+    policy = {"per": ["a, b"], "count": 2, "within": "1m", "epoch": " x"}
+    api("PUT", "/api/subscriptions/alerting", {"filter": "late > 80", "alert": policy})
+    expect(entry).to_contain_text("count 2")
+    entry.get_by_text("Edit").click()
+    page.fill("#policy [name=count]", "3")
+    page.click("#save")
+    expect(entry).to_contain_text("count 3")
+    assert api("GET", "/api/subscriptions/alerting").body["alert"] == policy | {"count": 3}
+    expect(page.locator("#save")).to_be_enabled()
+    for name in policy:
+        page.fill(f"#policy [name={name}]", "")
+    page.click("#save")
+    expect(entry.locator(".pill")).to_have_count(0)
+    entry.get_by_text("Delete").click()
+    expect(entry).to_have_count(0)
+
+
 def test_a_new_user_gets_a_notification_and_deletes_the_subscription_by_keyboard_alone(page, api):
     """The id is one that browsers remove from a path, and the number is one that JavaScript would round."""
     page.goto(api.url)

@@ -48,6 +48,29 @@ def test_a_subscription_is_added_matched_notified_explained_and_removed(api, liv
     assert api("POST", "/api/match", FLIGHT).body == {"matches": []}
 
 
+def test_a_policy_is_saved_applied_counted_and_previewed(api, live):
+    record = {"filter": "cpu > 90", "alert": {"per": ["$key"], "cooldown": "1h"}}
+    bad = api("PUT", "/api/subscriptions/hot", record | {"alert": {"cooldown": 1}})
+    assert (*bad.error, bad.body["path"]) == (422, "alert.option", "$.alert.cooldown")
+    assert api("PUT", "/api/subscriptions/hot?timeout=120", record).status == 200
+    with api.events("subscription=hot") as events:
+        for _ in range(3):
+            api("POST", "/api/events?key=a", {"cpu": 95})
+        _, notification = next(events)
+    assert (notification["rank"], notification["alert"]) == (0, {"key": {"$key": ["a"]}, "status": "firing"})
+
+    def stored():
+        return api("GET", "/api/subscriptions/hot").body
+
+    counts = {"keys": 1, "alerts": 1, "suppressed": 2, "evicted": 0}
+    wait_for(lambda: (stored()["activity"] or {}).get("alert") == counts, PATIENCE, "the counts are wrong")
+    assert api("PUT", "/api/subscriptions/hot", stored()).status == 200
+    assert stored()["alert"] == record["alert"]
+    with served(live[0].settings) as other:  # has no earlier sample
+        assert other("POST", "/api/preview", record).body["alerts"]["firing"] == 1
+    assert api("DELETE", "/api/subscriptions/hot").status == 200
+
+
 def test_pages_and_labels_select_subscriptions_with_any_id(api, live):
     ids = ["p", "p\n", "p/../q?#%", "pé"]
     for number, id_ in enumerate(ids):

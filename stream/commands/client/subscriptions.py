@@ -76,10 +76,12 @@ def subscriptions_get(
 ) -> None:
     """Show the subscription that the job has accepted for an id, with its filter as text and its match count.
 
-    The exit code is 1 if there is none. The count is approximate, and is read from job.checkpoint_dir.
+    For an alert policy it also shows the keys in memory, the alerts, the suppressed matches and the evicted keys. The
+    counts are approximate, and are read from job.checkpoint_dir. The exit code is 1 if there is no such subscription.
     """
     settings = load(context, config, overrides)
     from tocsin.stream.commands.support.kafka import open_client
+    from tocsin.stream.counts.store import AlertCount
 
     with open_client(settings) as client:
         subscription = client.get(id_)
@@ -91,10 +93,11 @@ def subscriptions_get(
         fields = _fields(subscription)
         try:
             count = client.match_count(id_)
+            fields |= {"matches": 0, "last_match": None} if count is None else msgspec.to_builtins(count)
+            if subscription.alert is not None:
+                fields |= msgspec.to_builtins(client.alert_count(id_) or AlertCount(id_, 0, 0, 0, 0))
         except TocsinError as error:
             print_message(f"tocsin: warning: {error}")
-        else:
-            fields |= {"matches": 0, "last_match": None} if count is None else msgspec.to_builtins(count)
     if _wants_json(json):
         write_line(msgspec.json.encode(fields))
         return

@@ -68,11 +68,16 @@ async function fetchPage(signal) {
 }
 
 function notes({ priority, mode, topic, activity }) {
+  const alert = activity?.alert;
   const parts = [
     priority !== 0 && `priority ${formatNumber(priority, 3)}`,
     mode !== "all" && `mode ${mode}`,
     topic && `to ${topic}`,
     activity && formatCount(activity.matches, "match", "matches"),
+    alert && formatCount(alert.alerts, "alert", "alerts"),
+    alert && `${formatNumber(alert.suppressed)} suppressed`,
+    alert && formatCount(alert.keys, "key", "keys"),
+    alert?.evicted && `${formatNumber(alert.evicted)} evicted`,
   ];
   return parts.filter(Boolean).join(" · ");
 }

@@ -9,6 +9,7 @@ import tocsin as library
 from tests.support.stream import index_commands
 from tests.support.stream.console import in_process
 from tests.support.stream.indexing import Indexing
+from tocsin.stream.counts.store import CountStore
 
 HOT = {"per": ["host"], "on_change": True, "for": "5m", "resolved": True}
 PATTERN = json.dumps({"event_pattern": {"a": [1]}, "alert": {"cooldown": "1m"}})
@@ -82,7 +83,11 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         job.stop()
         assert [one.alert for one in client.subscriptions()] == [HOT, None]
         assert client.replace(client.subscriptions()).unchanged == 2
-        assert json.loads(run("subscriptions", "get", "hot").stdout)["alert"] == HOT
+        CountStore(tmp_path).set_alerts([(b"hot", 1, 2, 3, 4)], None)
+        counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4}
+        assert (client.alert_count("hot"), client.alert_count("plain")) == (library.AlertCount("hot", **counts), None)
+        assert (counts | {"alert": HOT}).items() <= json.loads(run("subscriptions", "get", "hot").stdout).items()
+        assert "keys" not in run("subscriptions", "get", "plain").stdout
         for command in (("subscriptions", "list"), ("index", "export")):
             lines = run(*command).stdout
             assert {one["id"]: one.get("alert") for one in map(json.loads, lines.splitlines())}["hot"] == HOT
