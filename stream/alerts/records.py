@@ -8,14 +8,11 @@ import msgspec
 
 from tocsin.index.alerts.messages import AlertEvent, Firing
 from tocsin.index.segments.segment import NO_LABELS
-from tocsin.schemas.codecs.avro_notification import AvroNotificationEncoder, Emit
+from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, AvroNotificationEncoder, Emit
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.stream.workers.encoding import Encoding, NotificationEncoder, notification_encoder, schema_prefix
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.transaction_parts import Row
-
-ALERT_HEADER = "tocsin.alert"
-"""The header that holds the field ``alert`` of an Avro notification."""
 
 _headers_decoder = msgspec.msgpack.Decoder(list[tuple[str, bytes | None]])
 _encode = msgspec.msgpack.Encoder().encode

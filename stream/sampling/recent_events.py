@@ -14,20 +14,19 @@ from confluent_kafka import Message
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Event
+from tocsin.stream.alerts.clock import GRACE
 from tocsin.stream.client.reader import explained_errors, headers_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
 from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.startup.config_checks import event_decoding
+from tocsin.stream.workers.alert_rows import MAX_AHEAD
 from tocsin.stream.workers.decoding import event_decoder
 from tocsin.stream.workers.record_headers import is_opaque_cloud_event, with_metadata
 
 POLL_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for the next record before the read fails."""
-
-MAX_AHEAD, GRACE = 300_000_000, 5_000_000
-"""In microseconds, as for the job's alerts: how far a timestamp may be ahead, and how far the clock stays behind."""
 
 Ranges = dict[PartitionKey, range]
 """A range of offsets for each partition."""

@@ -2,6 +2,7 @@
 
 import json
 import time
+from pathlib import Path
 
 import pytest
 
@@ -67,7 +68,7 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
     names = {
         "kafka.bootstrap_servers": job.bootstrap,
         "job.name": job.settings.job.name,
-        "job.checkpoint_dir": tmp_path,
+        "job.checkpoint_dir": job.settings.job.checkpoint_dir,
         "job.index_dir": job.settings.job.index_dir,
         "topics.subscriptions": job.source,
     }
@@ -83,7 +84,8 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         job.stop()
         assert [one.alert for one in client.subscriptions()] == [HOT, None]
         assert client.replace(client.subscriptions()).unchanged == 2
-        CountStore(tmp_path).set_alerts([(b"hot", 1, 2, 3, 4)], None)
+        (checkpoint := Path(job.settings.job.checkpoint_dir)).mkdir(exist_ok=True)
+        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4)], None)
         counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4}
         assert (client.alert_count("hot"), client.alert_count("plain")) == (library.AlertCount("hot", **counts), None)
         assert (counts | {"alert": HOT}).items() <= json.loads(run("subscriptions", "get", "hot").stdout).items()
