@@ -74,7 +74,7 @@ def test_nanoseconds_in_parquet_are_read_without_pandas(environment, tmp_path):
     pq.write_table(pa.table(columns), tmp_path / "event.parquet")
     wanted = (
         "at = '2023-11-14T22:13:20.123456789Z' and log.at = '2023-11-14T22:13:20.123456Z' "
-        "and log.at = '2023-11-14T22:13:20Z' and waits.a = 1.5 and clock = '00:00:00.000001'"
+        "and log.at = '2023-11-14T22:13:20Z' and waits.a = 1.500000001 and clock = '00:00:00.000001'"
     )
     assert "no match" not in run(environment / "tocsin", "check", wanted, "event.parquet", cwd=tmp_path)
 
