@@ -6,16 +6,19 @@ Arrow's own conversion needs pandas for nanoseconds, and raises for a time outsi
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
 
 import pyarrow as pa
 
+from tocsin.index.api.column_names import require_distinct
 from tocsin.schemas.codecs.scalars import bytes_value, exact_integer, timestamp_value
 
 _DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _DAY: Final = 86_400_000_000
 _BINARY: Final = (pa.binary(), pa.large_binary(), pa.binary_view())
+_INDIRECT: Final = (pa.DictionaryScalar, pa.UnionScalar, pa.RunEndEncodedScalar)
 
 
 def arrow_rows(batch: pa.RecordBatch) -> list[dict[str, Any]]:
@@ -23,11 +26,20 @@ def arrow_rows(batch: pa.RecordBatch) -> list[dict[str, Any]]:
     return _objects(batch.schema.names, batch.columns, batch.num_rows)
 
 
-def arrow_values(array: pa.Array) -> list[Any]:
+def arrow_value(scalar: pa.Scalar) -> Any:
+    """Return the value of one cell. Null is None."""
+    while isinstance(scalar, _INDIRECT) and scalar.is_valid:
+        scalar = scalar.value
+    return arrow_values(pa.array([scalar], scalar.type))[0] if scalar.is_valid else None
+
+
+def arrow_values(array: pa.Array | pa.ChunkedArray) -> list[Any]:
     """Return the values of a column. Null is None."""
+    if isinstance(array, pa.ChunkedArray):
+        return [value for chunk in array.chunks for value in arrow_values(chunk)]
     kind = array.type
-    if pa.types.is_dictionary(kind):
-        return arrow_values(array.dictionary_decode())
+    if pa.types.is_dictionary(kind) or pa.types.is_union(kind) or pa.types.is_run_end_encoded(kind):
+        return _indirect_values(array)
     if isinstance(kind, pa.BaseExtensionType) and kind.extension_name not in ("arrow.uuid", "arrow.bool8"):
         return arrow_values(array.storage)
     if pa.types.is_struct(kind):
@@ -39,6 +51,16 @@ def arrow_values(array: pa.Array) -> list[Any]:
         items = iter(arrow_values(array.flatten()))
         return _each(array.value_lengths(), lambda length: list(islice(items, length)))
     return _temporal_values(array) if pa.types.is_temporal(kind) else _scalar_values(array)
+
+
+def _indirect_values(array: pa.Array) -> list[Any]:
+    """Return the values of a column whose cells refer to another array."""
+    if pa.types.is_dictionary(array.type):
+        if array.type.value_type == pa.string_view():  # the categories of Polars, which Arrow cannot decode
+            return list(array.to_pylist())
+        with suppress(pa.ArrowNotImplementedError):
+            return arrow_values(array.dictionary_decode())
+    return [arrow_value(scalar) for scalar in array]
 
 
 def _scalar_values(array: pa.Array) -> list[Any]:
@@ -83,6 +105,7 @@ def _map(entries: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 def _objects(names: Sequence[str], columns: Sequence[pa.Array], count: int) -> list[dict[str, Any]]:
+    require_distinct(names, "table or a struct in it")
     rows = zip(*map(arrow_values, columns), strict=True) if columns else [()] * count
     return [dict(zip(names, cells, strict=True)) for cells in rows]
 

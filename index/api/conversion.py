@@ -76,14 +76,12 @@ def to_event_record(event: EventInput, time: int, limits: Limits) -> records.Eve
 
 def to_event_text(event: EventInput) -> bytes:
     """Return an event as JSON text, which has not been validated."""
-    if isinstance(event, str):
-        return to_utf8(event)
-    if isinstance(event, bytes | bytearray | memoryview):
-        return bytes(event)
+    if type(event) is not dict and isinstance(event, JsonText):
+        return to_utf8(event) if isinstance(event, str) else bytes(event)
     try:
-        return _encode_event(event)
+        return _encode(normalise(event))
     except ENCODING_ERRORS as error:
-        raise _conversion_error("event", event, _encode_event, error) from None
+        raise _conversion_error("event", event, lambda part: _encode(normalise(part)), error) from None
 
 
 def to_microseconds(time: datetime | None) -> int:
@@ -161,10 +159,6 @@ def _conversion_error(
     return ValidationError(
         f"{subject}.json", f"{part} cannot be converted to JSON: {cause}", "" if path == "$" else path
     )
-
-
-def _encode_event(event: object) -> bytes:
-    return _encode(normalise(event))
 
 
 _encode = msgspec.json.Encoder(enc_hook=to_json_value, decimal_format="number").encode

@@ -124,12 +124,14 @@ class Matcher:
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle and copy through `save` and `load`. A matcher from `open` still follows its directory."""
         directory = None if self._loader is None else self._loader.directory
-        own = {name: value for name, value in vars(self).items() if not name.startswith("_")}  # of a subclass
+        inherited = dir(Matcher())
+        own = {name: value for name, value in vars(self).items() if name not in inherited}  # of a subclass
         return self._restore, (pack(self.save), self._limits, directory), own
 
     @classmethod
     def _restore(cls, files: Mapping[str, bytes], limits: Limits, directory: AnyPath | None) -> Self:
-        matcher = unpack(files, lambda folder: cls.load(folder, limits=limits))
+        matcher = cls.__new__(cls)  # the constructor of a subclass may take other arguments
+        vars(matcher).update(vars(unpack(files, lambda folder: Matcher.load(folder, limits=limits))))
         matcher._loader = None if directory is None else IndexLoader(directory)
         return matcher
 

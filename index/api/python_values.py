@@ -8,7 +8,7 @@ from __future__ import annotations
 import copy
 import dataclasses
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -21,10 +21,12 @@ from uuid import UUID
 import msgspec
 import numpy as np
 
-from tocsin.index.api.tables import is_table
+from tocsin.index.api.column_names import require_distinct
+from tocsin.index.api.tables import is_table, list_cells
 from tocsin.schemas.codecs.scalars import exact_integer
+from tocsin.schemas.errors import TocsinError
 
-ENCODING_ERRORS: Final = (TypeError, ValueError, RecursionError)
+ENCODING_ERRORS: Final = (TypeError, ValueError, RecursionError, TocsinError)
 
 _NATIVE: Final = frozenset(
     {str, int, float, bool, type(None), bytes, bytearray, memoryview, date, datetime, time, UUID}
@@ -41,15 +43,13 @@ def normalise(value: Any) -> Any:
     An encoder's hook cannot do this, because msgspec does not call it for durations, decimals and named tuples.
     """
     kind = type(value)
+    if kind is dict:
+        for member in value.values():  # the fastest check, because nearly every event of a matcher comes this way
+            if type(member) not in _NATIVE:
+                return {name: part if type(part) in _NATIVE else normalise(part) for name, part in value.items()}
+        return value
     if kind in _NATIVE:
         return value
-    if kind is dict:
-        result = value  # copied only if a member changes, because every event of a matcher comes this way
-        for name, member in value.items():
-            if type(member) not in _NATIVE and (converted := normalise(member)) is not member:
-                result = dict(value) if result is value else result
-                result[name] = converted
-        return result
     if kind is list:
         return value if _NATIVE.issuperset(map(type, value)) else list(map(normalise, value))
     if isinstance(value, Decimal) and value.is_finite():
@@ -129,7 +129,7 @@ def _convert(value: Any) -> Any:
         return _convert_numpy(value)
     if isinstance(value, Mapping):
         return dict(value)
-    for convert in (_convert_scalar, _convert_pandas, _convert_record):
+    for convert in (_convert_scalar, _convert_pandas, _convert_arrow, _convert_record):
         if (converted := convert(value)) is not NotImplemented:
             return converted
     return list(value) if isinstance(value, list | tuple | set | frozenset) else NotImplemented
@@ -155,6 +155,8 @@ def _convert_numpy(value: Any) -> Any:
     if isinstance(value, np.floating):
         return float(str(value))  # float32(19.99) must equal the 19.99 of a filter
     if isinstance(value, np.timedelta64):  # before the integers, to which it belongs
+        if np.datetime_data(value.dtype)[0] == "generic" and not np.isnat(value):
+            raise ValueError("the timedelta64 has no unit; give it one, as in timedelta64(5, 's')")
         return None if np.isnat(value) else float(value / np.timedelta64(1, "s"))
     if isinstance(value, np.integer | np.bool_ | np.str_ | np.bytes_):
         return value.item()
@@ -172,20 +174,44 @@ def _convert_pandas(value: Any) -> Any:
         return None
     if isinstance(value, pandas.Series):  # a row has names; a column has positions
         is_column = value.index.dtype.kind in "iu"
-        return list(value.array) if is_column else dict(zip(value.index, value.array, strict=True))
-    return list(value) if isinstance(value, pandas.Index | pandas.api.extensions.ExtensionArray) else NotImplemented
+        return list_cells(value.array) if is_column else _record(list(value.index), list_cells(value.array))
+    if isinstance(value, pandas.MultiIndex):
+        return list(value)
+    if isinstance(value, pandas.Index):
+        return list_cells(value.array)
+    return list_cells(value) if isinstance(value, pandas.api.extensions.ExtensionArray) else NotImplemented
+
+
+def _convert_arrow(value: Any) -> Any:
+    if (pa := sys.modules.get("pyarrow")) is None or not isinstance(value, pa.Scalar | pa.Array | pa.ChunkedArray):
+        return NotImplemented
+    from tocsin.index.api.arrow_values import arrow_value, arrow_values
+
+    return arrow_value(value) if isinstance(value, pa.Scalar) else arrow_values(value)
 
 
 def _convert_record(value: Any) -> Any:
     kind = type(value)
     if hasattr(kind, "model_dump"):  # pydantic
         return value.model_dump()
+    if hasattr(kind, "__fields_set__") and hasattr(kind, "dict"):  # pydantic 1
+        fields = value.dict()
+        return fields.get("__root__", fields)
     if kind.__module__.partition(".")[0] in ("pydantic", "pydantic_core"):  # such as a URL
         return str(value)
     if hasattr(kind, "_asdict"):  # a named tuple, or a row of SQLAlchemy
         return value._asdict()
     if hasattr(kind, "asDict") and hasattr(value, "__fields__"):  # a row of Spark
-        return value.asDict()
+        return _record(value.__fields__, value)
     if hasattr(kind, "keys") and hasattr(kind, "__getitem__") and not is_table(value):  # such as a row of sqlite3
-        return dict(value)
+        names = list(value.keys())
+        return _record(names, [value[name] for name in names])
     return NotImplemented
+
+
+def _record(names: Sequence[Any], cells: Iterable[Any]) -> dict[Any, Any]:
+    """Return a row as a dict. After a join, two cells can have one name, and neither may be dropped silently."""
+    record = dict(zip(names, cells, strict=False))
+    if len(record) < len(names):
+        require_distinct(names, "row")
+    return record

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import sys
-from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Final, Protocol, TypeVar, cast
 
 import msgspec
 import numpy as np
 
+from tocsin.index.api.column_names import require_distinct
 from tocsin.schemas.errors import TocsinError
 
 Item = TypeVar("Item")
+
+SLICE_ROWS: Final = 4096
+"""The rows that are converted at a time. As Python objects, a whole table would take many times its own memory."""
 
 
 class Table(Protocol):
@@ -60,6 +63,22 @@ def iterate_subscriptions(subscriptions: Iterable[Item] | Mapping[str, Any] | Ta
     return map(_subscription_pair, rows) if is_table(subscriptions) else rows
 
 
+def list_cells(array: Any) -> list[Any]:
+    """Return the items of a pandas array. Those of an Arrow type are converted as in an Arrow table."""
+    kind = array.dtype
+    if hasattr(kind, "pyarrow_dtype"):
+        from tocsin.index.api.arrow_values import arrow_values
+
+        return arrow_values(array.__arrow_array__())
+    if hasattr(kind, "categories"):
+        kind = kind.categories.dtype
+    kind = getattr(kind, "numpy_dtype", kind.subtype if hasattr(kind, "fill_value") else kind)  # nullable or sparse
+    if isinstance(kind, np.dtype) and kind.kind == "f" and kind.itemsize < 8:
+        return list(array.to_numpy(kind, na_value=np.nan))  # as Python floats, they would gain digits
+    is_numpy = isinstance(array, sys.modules["pandas"].arrays.NumpyExtensionArray)
+    return list((np.asarray(array) if is_numpy else array).tolist())  # NumPy is much faster
+
+
 def read_policy_cell(cell: Any) -> Any:
     """Return the field ``alert`` for a struct or a JSON text. An invalid cell is left for the validation to reject."""
     if isinstance(cell, str):
@@ -77,6 +96,8 @@ def _subscription_pair(row: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
     fields = {name: cell for name, cell in row.items() if not (isinstance(cell, float | np.floating) and cell != cell)}
     if "alert" in fields:
         fields["alert"] = read_policy_cell(fields["alert"])
+    if isinstance(labels := fields.get("labels"), dict):  # a struct has the labels of all rows
+        fields["labels"] = {name: label for name, label in labels.items() if label is not None}
     id_ = fields.pop("id", "")
     return str(id_) if isinstance(id_, int | np.integer) else id_, fields
 
@@ -86,20 +107,14 @@ def _pandas_rows(frame: Any) -> Iterator[dict[str, Any]]:
     levels = [name for name in frame.index.names if name is not None and name not in frame.columns]
     frame = frame.reset_index(levels) if levels else frame
     names = [".".join(filter(None, map(str, name))) if isinstance(name, tuple) else str(name) for name in frame.columns]
-    _require_distinct(names)
-    columns = [_pandas_values(column) for _, column in frame.items()]
-    return (dict(zip(names, cells, strict=False)) for *cells, _ in zip(*columns, range(len(frame)), strict=True))
+    require_distinct(names)
+    slices = (frame.iloc[start : start + SLICE_ROWS] for start in range(0, len(frame), SLICE_ROWS))
+    return (dict(zip(names, cells, strict=True)) for rows in slices for cells in _pandas_cells(rows))
 
 
-def _pandas_values(column: Any) -> list[Any]:
-    kind = getattr(column.dtype, "numpy_dtype", column.dtype)
-    if kind.kind == "f" and kind.itemsize < 8:  # as Python floats, they would gain digits
-        return list(column.to_numpy(kind, na_value=np.nan))
-    if str(getattr(column.dtype, "pyarrow_dtype", "")).startswith(("struct", "map", "list", "large_list")):
-        from tocsin.index.api.arrow_values import arrow_values
-
-        return arrow_values(column.array.__arrow_array__().combine_chunks())
-    return list(column.tolist())
+def _pandas_cells(frame: Any) -> Iterable[tuple[Any, ...]]:
+    columns = [list_cells(column.array) for _, column in frame.items()]
+    return zip(*columns, strict=True) if columns else [()] * len(frame)
 
 
 def _arrow_rows(table: Table) -> Iterator[dict[str, Any]]:
@@ -108,11 +123,6 @@ def _arrow_rows(table: Table) -> Iterator[dict[str, Any]]:
     from tocsin.index.api.arrow_values import arrow_rows
 
     batches = pa.RecordBatchReader.from_stream(table)
-    _require_distinct(batches.schema.names)
-    return (row for batch in batches for row in arrow_rows(batch))
-
-
-def _require_distinct(names: Sequence[str]) -> None:
-    for name, count in Counter(names).items():
-        if count > 1:
-            raise TocsinError(f"the table has {count} columns named {name!r:.80}; rename or drop all but one")
+    require_distinct(batches.schema.names)
+    slices = (batch.slice(start, SLICE_ROWS) for batch in batches for start in range(0, len(batch), SLICE_ROWS))
+    return (row for rows in slices for row in arrow_rows(rows))

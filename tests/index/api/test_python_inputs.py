@@ -8,6 +8,7 @@ import json
 import pickle
 import sqlite3
 import tempfile
+import tracemalloc
 from collections import OrderedDict, namedtuple
 from datetime import timedelta
 from decimal import Decimal
@@ -20,10 +21,12 @@ import numpy as np
 import pandas as pd
 import pyarrow as pa
 import pydantic
+import pydantic.v1
 import pytest
 from pyspark.sql import Row
 
 from tocsin import Limits, Matcher, TocsinError, ValidationError
+from tocsin.index.api import tables
 from tocsin.index.api.conversion import to_event_text
 
 MINUTE = timedelta(minutes=1)
@@ -54,10 +57,15 @@ class ModelStop(pydantic.BaseModel):
     wait: timedelta
 
 
-def sqlite_row():
+class OldModelStop(pydantic.v1.BaseModel):
+    gate: str
+    wait: timedelta
+
+
+def sqlite_row(query="select 'B7' gate, 60 wait"):
     connection = sqlite3.connect(":memory:")
     connection.row_factory = sqlite3.Row
-    row = connection.execute("select 'B7' gate, 60 wait").fetchone()
+    row = connection.execute(query).fetchone()
     connection.close()
     return row
 
@@ -75,7 +83,8 @@ def matcher_of(text, **options):
 FRAME = pd.DataFrame({"gate": ["B7"], "wait": [MINUTE]})
 RECORDS = [
     *(kind("B7", MINUTE) for kind in (Stop, DataStop, AttrsStop, StructStop)),
-    *(kind(gate="B7", wait=MINUTE) for kind in (ModelStop, Row, OrderedDict)),
+    *(kind(gate="B7", wait=MINUTE) for kind in (ModelStop, OldModelStop, Row, OrderedDict)),
+    pa.scalar({"gate": "B7", "wait": MINUTE}),
     *(FRAME.iloc[0], next(FRAME.itertuples(index=False)), FRAME.to_records(index=False)[0], sqlite_row()),
 ]
 
@@ -97,6 +106,7 @@ def test_a_record_keeps_its_field_names_at_any_depth(record):
         *((ipaddress.ip_address("::1"), "::1"), (ipaddress.ip_network("10.0.0.0/8"), "10.0.0.0/8")),
         *((PurePosixPath("/a/b"), "/a/b"), (pydantic.AnyUrl("https://example.org/a"), "https://example.org/a")),
         *((pd.Series([1, 2]), [1, 2]), (pd.array([1, None]), [1, None]), (pd.Index(["a"]), ["a"])),
+        *((pd.Index(np.float32([19.99])), [19.99]), (pa.chunked_array([[MINUTE]]), [60]), (pa.scalar(None), None)),
     ],
     ids=repr,
 )
@@ -110,6 +120,10 @@ def test_values_of_libraries_are_converted(value, expected):
         ({"a": 1, "legs": [{"to": "x"}, {"to": object()}]}, "$.legs[1].to"),
         (DataStop("B7", Stop("A1", 1j)), "$.wait.wait"),
         ({"term": np.timedelta64(1, "M")}, "$.term"),
+        ({"term": np.timedelta64(1)}, "$.term"),
+        ({"joined": Row("id", "id")(1, 2)}, "$.joined"),
+        ({"joined": sqlite_row("select 1 id, 2 id")}, "$.joined"),
+        ({"joined": pd.Series([1, 2], index=["id", "id"])}, "$.joined"),
         ({"note": "\ud83d"}, "$.note"),
         ({"grid": {(1, 2): 3}}, "$.grid"),
     ],
@@ -150,12 +164,56 @@ def test_each_row_of_a_table_is_an_event(table):
     assert list(map(len, matcher.match_many(table))) == [1, 0]
 
 
+FARE = pa.array([19.99] * 3, pa.float32())
+
+
+@pytest.mark.parametrize(
+    ("column", "expected"),
+    [
+        (FARE.dictionary_encode(), 19.99),
+        (pa.DictionaryArray.from_arrays([0] * 3, pa.array(["a"], pa.string_view())), "a"),
+        (pa.DictionaryArray.from_arrays([0] * 3, pa.array([b"a"], pa.binary_view())), "a"),
+        (pa.RunEndEncodedArray.from_arrays([3], FARE[:1]), 19.99),
+        (pa.RunEndEncodedArray.from_arrays([3], pa.nulls(1, pa.int8())), None),
+        (pa.UnionArray.from_sparse(pa.array([1] * 3, pa.int8()), [pa.array([1] * 3), FARE]), 19.99),
+        (pa.FixedSizeListArray.from_arrays(FARE, 1), [19.99]),
+        (pa.array([[("a", 1)]] * 3, pa.map_(pa.string(), pa.int8())), {"a": 1}),
+        (pa.array([(1, 2, 0)] * 3, pa.month_day_nano_interval()), {"months": 1, "days": 2, "milliseconds": 0}),
+        (pa.array([2**62] * 3, pa.timestamp("s")), "9999-12-31T23:59:59.999999Z"),
+    ],
+    ids=range(10),
+)
+def test_an_arrow_type_means_the_same_in_pandas_and_in_every_slice(column, expected, monkeypatch):
+    monkeypatch.setattr(tables, "SLICE_ROWS", 2)
+    table = pa.table({"v": column})
+    for rows in (table, table.to_pandas(types_mapper=pd.ArrowDtype)):
+        assert list(map(as_json, tables.iterate_rows(rows))) == [{"v": expected}] * 3
+
+
+@pytest.mark.parametrize("kind", ["category", "Sparse[float32]", "Float32"])
+def test_a_short_float_keeps_its_digits_in_any_pandas_column(kind):
+    frame = pd.DataFrame({"v": np.float32([19.99, np.nan])}).astype(kind)
+    assert list(map(as_json, tables.iterate_rows(frame))) == [{"v": 19.99}, {"v": None}]
+
+
+def test_a_large_table_is_not_converted_at_once():
+    numbers = np.arange(10**6)
+    for table in (pd.DataFrame({"n": numbers}), pa.table({"n": numbers})):
+        tracemalloc.start()
+        try:
+            assert next(tables.iterate_rows(table)) == {"n": 0}
+            assert tracemalloc.get_traced_memory()[1] < numbers.nbytes
+        finally:
+            tracemalloc.stop()
+
+
 def test_tables_of_unusual_shapes():
     matcher = matcher_of("geo.lat = 1 or geo not exists and n not exists")
     assert list(map(len, matcher.match_many(pd.DataFrame({("geo", "lat"): [1, 2], ("n", ""): [3, 4]})))) == [1, 0]
     assert list(map(len, matcher.match_many(pd.DataFrame(index=range(2))))) == [1, 1]
     assert list(map(len, matcher.match_many(pd.Series(['{"n": 1}', "{}"])))) == [0, 1]
-    for twice in (pd.DataFrame([[1, 2]], columns=["a", "a"]), pa.table([[1], [2]], names=["a", "a"])):
+    joined = pa.table([[1], [2]], names=["a", "a"])
+    for twice in (pd.DataFrame([[1, 2]], columns=["a", "a"]), joined, pa.table({"s": joined.to_struct_array()})):
         with pytest.raises(TocsinError, match="2 columns named 'a'"):
             matcher.match_many(twice)
     for table in (FLIGHTS, ARROW):
@@ -170,6 +228,28 @@ def test_empty_cells_in_a_table_of_subscriptions_are_omitted_fields():
     assert [(match.id, match.score) for match in matcher.match({"a": 1})] == [("1", 3), ("2", 1)]
     with pytest.raises(TocsinError, match="no column 'id'"):
         matcher.add_many(rules.drop(columns="id"))
+
+
+def test_rows_of_a_table_of_subscriptions_may_have_different_labels():
+    labels = [{"desk": "ops"}, {"team": "a"}]
+    table = pa.table({"id": ["0", "1"], "filter": ["a = 1"] * 2, "labels": labels})
+    for rules in (table, table.to_pandas()):
+        matcher = Matcher()
+        matcher.add_many(rules)
+        assert [matcher.get(id_).labels for id_ in "01"] == labels
+
+
+class Desk(Matcher):
+    def __init__(self, name):
+        super().__init__()
+        self._name = name
+
+
+def test_a_subclass_is_pickled_with_its_own_attributes():
+    desk = Desk("ops")
+    desk.add("s", "a = 1")
+    twin = through_pickle(desk)
+    assert (type(twin), twin._name, len(twin.match({"a": 1}))) == (Desk, "ops", 1)
 
 
 def through_pickle(value):
