@@ -35,7 +35,11 @@ _DATABASE_NULL: Final = r"\N"
 _MARKERS: Final = frozenset(
     ("-", "NA", "N/A", "n/a", "#N/A", "<NA>", "NaN", "nan", "NaT", "NULL", "null", "(null)", "<null>", "None")
 )
-_MISSING: Final = frozenset(map(str.lower, (*_MARKERS, _DATABASE_NULL, "0000-00-00", "0000-00-00 00:00:00")))
+_MISSING: Final = frozenset(map(str.lower, (*_MARKERS, _DATABASE_NULL)))
+_ZERO_DATE = re.compile(r"0000-00-00(?:[ T]00:00(?::00(?:\.0+)?)?Z?)?")
+_WORDS: Final = frozenset(("na", "nan", "nat", "none"))
+"""The markers that are ordinary words or names, unless they have the case that `_MARKERS` gives them."""
+
 _ISO_DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _LOCAL_DATE = re.compile(
     r"(?:[0-9]{1,2}([-./ ])(?:[0-9]{1,2}|[^\W\d]{3,9})\1[0-9]{4}"
@@ -61,7 +65,7 @@ def is_name(cell: str) -> bool:
 
 def is_null_marker(cell: str) -> bool:
     """Return whether a cell stands for a missing value in a column of numbers, booleans or dates."""
-    return cell.lower() in _MISSING
+    return cell.lower() in _MISSING or (cell[:4] == "0000" and _ZERO_DATE.fullmatch(cell) is not None)
 
 
 def decimal_sign(cells: Collection[str], separator: str) -> DecimalSign | None:
@@ -121,10 +125,11 @@ class Column:
             return _BOOLEANS[cell.lower()]
         if self.is_numeric and (number := self._number(cell)) is not None:
             return number
-        if cell in _MARKERS and self._warn_of_marker is not None:
+        is_marker = cell in _MARKERS or (is_null_marker(cell) and cell.lower() not in _WORDS)
+        if is_marker and self._warn_of_marker is not None:
             self._warn_of_marker(self._stays_text(cell, line, "if it marks a missing value, leave the cell empty"))
             self._warn_of_marker = None
-        elif cell not in _MARKERS and self._warn is not None:
+        elif not is_marker and self._warn is not None:
             self._warn(self._stays_text(cell, line, self._advice(cell)))
             self._warn = None
         return cell

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
@@ -47,10 +48,11 @@ def csv_records(
     separator
         The character between cells.
     limit
-        The largest size of a record in bytes. `csv.field_size_limit` must be at least as large.
+        The largest size of a record in bytes.
     text_columns
         The columns that stay text, whatever they contain.
     """
+    csv.field_size_limit(max(limit, csv.field_size_limit()))
     rows = read_rows(decode_lines(_whole(chain(sample, rest or ()), limit)), separator, limit + CHUNK_BYTES)
     known: list[Row] = []
     for row in rows:
@@ -120,7 +122,8 @@ def _record(row: Row, columns: Sequence[Column]) -> Record:
     if _UNDECODED.search("".join(row.cells)):
         return Record(place, b"", f"the row {_NOT_UTF8}")
     filled = [(column, cell) for column, cell in zip(columns, row.cells, strict=False) if cell]
-    if all(column.is_numeric and is_name(cell) and not is_null_marker(cell) for column, cell in filled):
+    is_text = all(column.is_numeric and is_name(cell) for column, cell in filled)
+    if is_text and not all(is_null_marker(cell) for _, cell in filled):
         return Record(place, b"", "the row has only text in columns of numbers, such as units; remove it")
     try:
         values = [(column.name, column.convert(cell, row.line)) for column, cell in filled]

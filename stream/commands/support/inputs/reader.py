@@ -141,8 +141,8 @@ class RecordReader:
         records = JsonRecords(lines, self._limit, self._path or "")
         if self._path:
             self.unit = "item"
-        if self._has_events and self.unit == "line":
-            return warn_of_wrapper(records, self._source.head, self._limit, self._expects_many)
+        elif self._has_events:
+            return warn_of_wrapper(records, self._source.head, self._limit, self._expects_many and self.unit == "line")
         return iter(records)
 
     def _select(self, description: str, unit: str) -> None:

@@ -5,19 +5,24 @@ Taken as one event, such an object mixes the fields of all its records, so a fil
 
 from __future__ import annotations
 
-import re
 import shlex
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 import msgspec
 
+from tocsin.stream.commands.support.inputs.json_arrays import TOKEN
 from tocsin.stream.commands.support.inputs.source import Record
 from tocsin.stream.commands.support.options import print_warning
 
-_ARRAY_OF_OBJECTS: Final = re.compile(rb'"([\w@.-]{1,60})"\s*:\s*\[\s*\{')
-_WRAPPER_NAMES: Final = frozenset({"records", "logevents", "hits.hits", "results", "features"})
-"""The arrays of CloudTrail, Azure Monitor, CloudWatch Logs, Elasticsearch, paged APIs and GeoJSON."""
+_WRAPPER_NAMES: Final = frozenset({"records", "logevents", "hits.hits"})
+"""The arrays of CloudTrail, Azure Monitor, CloudWatch Logs and Elasticsearch."""
+
+_PAGING_NAMES: Final = frozenset(
+    {"next", "nexttoken", "nextpage", "nextpagetoken", "nextcursor", "nextlink", "@odata.nextlink", "hasmore"}
+)
+"""The fields of a page of an API's results, in lower case and without underscores."""
 
 _MAX_DEPTH: Final = 3
 
@@ -26,22 +31,51 @@ def warn_of_wrapper(records: Iterable[Record], head: bytes, limit: int, expects_
     """Yield the records, and warn if the first seems to be a wrapper. ``head`` is the start of the file.
 
     An order with its items looks much the same. So an array counts only if it is the only field, has a well-known
-    name, or is in the only record of a file that should have many.
+    name, is in a page of results or a GeoJSON collection, or is in the only record of a file that should have many.
     """
     number, doubtful = 0, None
     for number, record in enumerate(records, 1):
-        if number == 1 and (record.problem or len(record.value) > limit):
-            if (len(record.value) > limit or not record.value) and (found := _ARRAY_OF_OBJECTS.search(head)):
-                _warn(record, found[1].decode())
-        elif number == 1 and (fields := _decode(record.value)):
+        if number == 1 and (len(record.value) > limit or not (fields := _decode(record.value))):
+            name = _largest_array(head) if len(record.value) > limit or not record.value else ""
+            if name or (name := _largest_array(record.value)).lower() in _WRAPPER_NAMES:  # several in one line
+                _warn(record, name)
+        elif number == 1 and fields:
             name, length = max(_arrays(fields, ""), key=lambda pair: pair[1], default=("", 0))
-            if length and (name.lower() in _WRAPPER_NAMES or (length > 1 and list(fields) == [name])):
+            if length and (
+                name.lower() in _WRAPPER_NAMES or _is_collection(fields) or (length > 1 and list(fields) == [name])
+            ):
                 _warn(record, name)
             elif length > 1 and expects_many:
                 doubtful = record, name
         yield record
     if number == 1 and doubtful is not None:
         _warn(*doubtful)
+
+
+def _is_collection(fields: dict[str, Any]) -> bool:
+    is_page = any(name.lower().replace("_", "") in _PAGING_NAMES for name in fields)
+    return is_page or fields.get("type") == "FeatureCollection"
+
+
+def _largest_array(text: bytes) -> str:
+    """Return the dotted name of the array of objects that takes most of a JSON text, which may be cut off."""
+    sizes: Counter[bytes] = Counter()
+    opened: list[tuple[bytes, bytes]] = []  # each open bracket, with the name of its field if it has one
+    name, array, depth, position = b"", b"", 0, 0
+    for token in TOKEN.finditer(text):
+        sizes[array] += token.end() - position
+        position = token.end()
+        if token[0] in (b"{", b"["):
+            if token[0] == b"{" and not array and 1 < len(opened) <= _MAX_DEPTH + 2 and opened[-1][0] == b"[":
+                array, depth = b".".join(field for _, field in opened if field), len(opened)
+            opened.append((token[0], name if opened and opened[-1][0] == b"{" else b""))
+        elif token[0] in (b"}", b"]"):
+            del opened[-1:]
+            array = array if len(opened) >= depth else b""
+        else:
+            name = token[0][1:-1]
+    del sizes[b""]
+    return max(sizes, key=sizes.__getitem__, default=b"").decode(errors="replace")
 
 
 def _decode(value: bytes) -> dict[str, Any] | None:
