@@ -17,6 +17,7 @@ from tocsin.schemas.expression import (
     Derive,
     Element,
     EqualsSet,
+    Exists,
     Expression,
     In,
     IsObject,
@@ -49,12 +50,13 @@ def find_hint(leaf: Leaf, event: Event) -> str | None:
         return _first_inside(leaf.args, (event,))
     document = event.document()
     for attribute in filter(None, (leaf.attribute, getattr(leaf, "other", None))):
-        if hint := _of_attribute(attribute, document):
+        is_present = isinstance(attribute, str) and attribute in event.attributes  # which spares a search of the record
+        if not is_present and (hint := _of_attribute(attribute, document, _expects_object(leaf, event))):
             return hint
     if isinstance(leaf, Matches):
         return _line_break(leaf, event)
     if isinstance(leaf.attribute, str) and _misses_content(leaf, event):
-        if hint := _json_text(leaf.attribute, document):
+        if hint := _json_text(leaf.attribute, event.attributes.get(leaf.attribute, ())):
             return hint
         if isinstance(leaf, Element):
             return _first_inside((leaf.where,), element_events(event, leaf.attribute))
@@ -66,28 +68,40 @@ def _first_inside(args: Sequence[Expression], events: Sequence[Event]) -> str | 
     return next(filter(None, (find_hint(leaf, event) for event in events for leaf in leaves)), None)
 
 
+def _expects_object(leaf: Leaf, event: Event) -> bool:
+    """Return whether a leaf is written for an attribute in its typed form, or works with it."""
+    if isinstance(leaf, Element):
+        names = {getattr(node, "attribute", None) for node in flat_tree(leaf.where).nodes}
+        return any(names.intersection(form) for form in _TYPED_FORMS)
+    return isinstance(leaf, Exists | IsObject) and leaf_holds(leaf, event)
+
+
 def _misses_content(leaf: Leaf, event: Event) -> bool:
-    """Return whether a leaf looks for whole values or elements, and finds none."""
+    """Return whether a leaf looks for whole values, other than JSON texts, or for elements, and finds none."""
+    if any(_decoded(value) is not None for value in getattr(leaf, "values", ())):
+        return False
     if isinstance(leaf, NotIn):
         return not leaf_holds(In(leaf.attribute, leaf.values), event)
     is_whole = isinstance(leaf, In | ContainsAll | Within | EqualsSet | Range | Element | IsObject)
     return is_whole and not leaf_holds(leaf, event)
 
 
-def _of_attribute(attribute: Attribute, document: Document) -> str | None:
+def _of_attribute(attribute: Attribute, document: Document, expects_object: bool) -> str | None:
     functions = []
     while isinstance(attribute, Derive):
         functions.append(attribute.function)
         attribute = attribute.of
-    if not attribute or FIELDS in functions:
+    if not attribute:
         return None
+    if FIELDS in functions:
+        return _json_text(attribute, fields_at(document, attribute))
     name, fields = format_attribute(attribute), fields_at(document, attribute)
     if not fields:
         return _of_parents(attribute, document) or _envelope(attribute, document)
     if "length" in functions and any(isinstance(field, list | tuple) for field in fields):
         return f"{name} is an array, and length counts the characters of each item, not the items"
     for item in items_of(fields):
-        for kind, value in _TYPED_FORMS if isinstance(item, dict) else ():
+        for kind, value in _TYPED_FORMS if isinstance(item, dict) and not expects_object else ():
             if value in item and str(item.get(kind)).startswith(("String", "Number", "Binary")):
                 return (
                     f"{name} is an SNS or SQS message attribute in its typed form; flatten it to its {value} before "
@@ -99,7 +113,7 @@ def _of_attribute(attribute: Attribute, document: Document) -> str | None:
 def _of_parents(name: str, document: Document) -> str | None:
     """Diagnose a name that leads into a string, or to a position of an array."""
     for parent in parents_of(name.replace("[", ".")):
-        if hint := _json_text(parent, document):
+        if hint := _json_text(parent, fields_at(document, parent)):
             return hint
         step, _, rest = name[len(parent) + 1 :].partition(".")
         is_position = name[len(parent)] == "[" or step.isdecimal()
@@ -109,8 +123,8 @@ def _of_parents(name: str, document: Document) -> str | None:
     return None
 
 
-def _json_text(name: str, document: Document) -> str | None:
-    if any(_decoded(item) is not None for item in items_of(fields_at(document, name))):
+def _json_text(name: str, fields: Sequence[Any]) -> str | None:
+    if any(_decoded(item) is not None for item in items_of(fields)):
         return f"{format_attribute(name)} is a string of JSON text, {_DECODE_FIRST}"
     return None
 

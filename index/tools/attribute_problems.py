@@ -68,9 +68,10 @@ def find_attribute_problems(expression: Expression, events: Sequence[Event]) -> 
                 hints = _diagnose(find_hint, leaf, scope, events[:HINT_EVENTS]) if name == tested[0] else []
                 problems[name] = _absent(name, len(events), nearest, hints)
         if tested and not absent and tested[0] not in problems and not isinstance(leaf, Element):
-            if hints := _diagnose(find_hint, leaf, scope, events):
+            hints, messages = (_diagnose(diagnose, leaf, scope, events) for diagnose in (find_hint, wrong_type))
+            if hints and len(hints) >= len(messages):
                 problems[tested[0]] = _misread(tested[0], hints, len(events))
-            elif messages := _diagnose(wrong_type, leaf, scope, events):
+            elif messages:
                 problems[tested[0]] = _mistyped(tested[0], messages, len(events))
     return list(problems.values())
 

@@ -19,7 +19,8 @@ _POSITION: Final = re.compile(r"\.\d{1,2}(?=\.|\Z)|\[(?:-?\d+|\*)?\]")
 _CASE_FUNCTIONS: Final[dict[str, Callable[[str], str]]] = {"lower": str.lower, "words": str.lower, "upper": str.upper}
 _KEEP_CASE: Final = ("substring", "unaccent")
 _NOT_LITERAL: Final = re.compile(
-    r"\\[pPx]\{[^}]{0,40}\}|\\x..|\\[pP].|\\.|\[(?:\[:\w+:\]|\\.|[^]\\[])*+\]|\(\?P?<\w+>|\(\?[a-zA-Z-]+"
+    r"\\[pPx]\{[^}]{0,40}\}|\\x..|\\[pP].|\\.|\(\?P?<\w+>|\(\?[a-zA-Z-]+"
+    r"|\[(?![A-Z-]+\]|[a-z-]+\])(?:\[:\w+:\]|\\.|[^]\\[])*+\]"  # a class, unless it has only letters of one case
 )
 _IGNORES_CASE: Final = re.compile(r"\(\?[a-zA-Z]*i")
 

@@ -35,6 +35,7 @@ def explained(body, event):
         ("a.0.b = 1", {"a": [{"b": 1}]}, "no positions; a.b tests all"),
         ('"a[100]" = 1', {"a": [1]}, "no positions; a tests all"),
         ("a.b.c > 1", {"a": {"b": '{"c": 2}'}}, "a.b is a string of JSON text"),
+        ("a.* = 2", {"a": '{"c": 2}'}, "a is a string of JSON text"),
         ("a != 'x'", {"a": '["x"]'}, "a is a string of JSON text"),
         ("any a where (b = 1 and c = 2)", {"a": '[{"b": 1, "c": 2}]'}, "a is a string of JSON text"),
         ("at least 1 of (b = 1, c > field(a.c))", {"a": '{"c": 2}', "c": 3}, "a is a string of JSON text"),
@@ -57,6 +58,7 @@ def test_the_hint_names_the_cause(body, event, hint):
         *(("a matches '(?s).*x.*'", "1\nx"), ("a matches '.*x.*'", "1\n2"), ("length(a) > 9", "abc")),
         *(("a.0 = 1", {"0": 2}), ("a.b = 1", "[INFO] up"), ("a = '[1]'", "[1]"), ("a contains 'x'", "[1]")),
         *(("a = 1", {"Type": "dog", "Value": 3}), ("b = 1", None), ("* = 1", [2])),
+        *(("a = '[2]'", "[1]"), ("any a where (Value = 'x')", {"Type": "String", "Value": "y"})),
     ],
 )
 def test_there_is_no_hint_without_such_a_cause(text, value):
@@ -70,6 +72,12 @@ def test_check_and_preview_show_hints():
     misread, absent = find_attribute_problems(parse_filter(text), [decode_event(event.encode())])
     assert (misread.kind, "(?s)" in misread.message) == ("misread", True)
     assert (absent.kind, "JSON text" in absent.message) == ("absent", True)
+
+
+def test_a_rare_hint_does_not_hide_a_common_wrong_type():
+    events = [decode_event(json.dumps({"a": value}).encode()) for value in ("[1]", "7", "8")]
+    (problem,) = find_attribute_problems(parse_filter("a > 1"), events)
+    assert (problem.kind, problem.events) == ("wrong_type", 3)
 
 
 @pytest.mark.parametrize("value", [46095, "46095", 20526, *(1773446400 * 1000**power for power in range(4))])

@@ -33,6 +33,8 @@ def warnings_of(text):
         ("substring(lower(a), 2) starts with 'K'", "'K' is not"),
         ("lower(a) like '%K_m'", "is not; write it in lower case"),
         (r"lower(a) matches '\d+ Kim'", "is not; write it in lower case"),
+        ("lower(a) matches '[A-Z]+'", "is not; write it in lower case"),
+        ("upper(a) glob '*[a-f]'", "is not; write it in upper case"),
         ("words(a) contains all ('kim', 'Lee')", "'Lee' is not"),
     ],
 )
@@ -45,6 +47,7 @@ def test_a_likely_mistake_gets_one_warning(text, message):
     "text",
     [
         *(r"a glob 'C:\\Users\\*'", r"a glob 'what\?*[a\]]'", r"a like 'C:\\_\%*'", "codes.404 > 1", "v1.x2 = 1"),
+        *("lower(a) matches '[a-z]+[^A-Z]'", "upper(a) glob '[A-F][!a-z]'"),
         *("lower(a) in ('kim', 7)", "lower(a) contains 'K' ignore case", "lower(a) has 'Kim'", "* = 'A'", "true"),
         *(r"lower(a) matches '\S\p{Greek}\pL\x4A[A-Za-z](?P<Id>x)'", "upper(a) matches '(?i)kim'", "upper(a) > 'a'"),
     ],
