@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple, Protocol
 
 import numpy as np
 
 from tocsin.index.alerts.messages import Definition
-from tocsin.index.alerts.state import AlertState
 from tocsin.index.segments.deletions import Ordinals
 from tocsin.index.segments.segment import Segment
 
 PolicySegment = tuple[Segment, Ordinals]
 """A segment of subscriptions with policies, and its deleted ordinals."""
+
+
+class KnownSubscriptions(Protocol):
+    """The subscriptions that an alert state has, or will have."""
+
+    def ids(self) -> Iterable[bytes]:
+        """Return their ids."""
+
+    def get(self, id_: bytes) -> Definition | None:
+        """Return the one with this id, or None."""
 
 
 class Changes(NamedTuple):
@@ -29,11 +38,14 @@ class ChangeTracker:
     def __init__(self) -> None:
         self._seen: dict[str, PolicySegment] | None = None
 
-    def compare(self, segments: Sequence[PolicySegment], state: AlertState) -> Changes:
+    def compare(self, segments: Sequence[PolicySegment], state: KnownSubscriptions) -> Changes:
         """Return what the state lacks. The caller applies that before the next comparison."""
         current = {segment.info.name: (segment, deleted) for segment, deleted in segments}
-        seen = self._seen or {}
-        gone = set(state.ids()) if self._seen is None else set[bytes]()
+        seen = self._seen
+        if seen is None or any(_is_rolled_back(seen[name][1], current[name][1]) for name in seen.keys() & current):
+            seen, gone = {}, set(state.ids())
+        else:
+            gone = set()
         for name, (segment, deleted) in seen.items():
             if name not in current:
                 gone.update(segment.rows.ids.take(np.delete(np.arange(segment.info.count), deleted)))
@@ -47,6 +59,11 @@ class ChangeTracker:
                     changed.append(definition)
         self._seen = current
         return Changes(changed, sorted(gone))
+
+
+def _is_rolled_back(before: Ordinals, now: Ordinals) -> bool:
+    """Return whether a deleted subscription is live again, as when an older copy of a matcher is saved."""
+    return not np.array_equal(before, now) and not np.isin(before, now, assume_unique=True).all()
 
 
 def _definitions(segment: Segment, deleted: Ordinals) -> Iterator[Definition]:

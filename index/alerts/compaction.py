@@ -38,7 +38,7 @@ def compact(tables: Tables) -> Tables:
     words[has_blob] = at.BLOB_HEADER + tables.arena[blobs[has_blob]]
 
     budget = int(KEPT_SHARE * counters[at.LIMIT_BYTES])
-    if at.ENTRY_BYTES * len(kept) + 8 * words.sum() > budget:
+    if used_bytes(counters) > counters[at.LIMIT_BYTES] and at.ENTRY_BYTES * len(kept) + 8 * words.sum() > budget:
         stays = choose_survivors(slots, entries[kept, at.TOUCHED], at.ENTRY_BYTES + 8 * words, budget)
         rules[:, at.EVICTED] += np.bincount(np.delete(slots, stays), minlength=len(rules))
         kept, slots, blobs, words = kept[stays], slots[stays], blobs[stays], words[stays]

@@ -8,7 +8,11 @@ from __future__ import annotations
 
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE
+from tocsin.index.block.simd.prefetch import prefetch
 from tocsin.index.jit.kernel import inlined, kernel
+
+_AHEAD = 8
+"""An entry is prefetched this many steps before its use, and its bucket twice as many."""
 
 
 @kernel
@@ -21,6 +25,8 @@ def apply_steps(steps, start, tables):  # type: ignore[no-untyped-def]
             return step
         if counters[at.OUTPUTS] + 2 > len(tables.output):
             return step
+        if step + 2 * _AHEAD < len(steps.slot):
+            _prefetch_entries(steps, step, tables)
         if slot >= 0:
             _match(steps, group, slot, steps.score[step], tables)
         elif slot == at.OBSERVATION and not _end_runs(steps, group, tables):
@@ -92,6 +98,17 @@ def _match(steps, group, slot, score, tables):  # type: ignore[no-untyped-def]
 @inlined
 def _bucket(slot, key_low, tables):  # type: ignore[no-untyped-def]
     return (key_low ^ (slot * 0x9E3779B1)) & (len(tables.buckets) - 1)
+
+
+@inlined
+def _prefetch_entries(steps, step, tables):  # type: ignore[no-untyped-def]
+    far, near = step + 2 * _AHEAD, step + _AHEAD
+    bucket = _bucket(steps.slot[far], steps.groups[steps.group[far], at.GROUP_KEY_LOW], tables)
+    prefetch(tables.buckets, bucket)  # type: ignore[no-untyped-call]
+    entry = tables.buckets[_bucket(steps.slot[near], steps.groups[steps.group[near], at.GROUP_KEY_LOW], tables)]
+    if entry != NONE:
+        prefetch(tables.entries[entry], 0)  # type: ignore[no-untyped-call]
+        prefetch(tables.entries[entry], at.BLOB)  # type: ignore[no-untyped-call]
 
 
 @inlined

@@ -31,15 +31,22 @@ class BlockKeys:
 
     def key(self, per: tuple[str, ...], event: int) -> bytes:
         """Return an event's key. An absent attribute has an empty list."""
-        key = b"{%b}" % b",".join([self._attribute(name).field(event) for name in per])
+        known = self._block.attribute_place
+        fields = [self._attribute(name).field(event) if name in known else b"%b:[]" % _encode(name) for name in per]
+        key = b"{%b}" % b",".join(fields)
         self.size += len(key)
         return key
 
     def digests(self, name: str, event: int) -> bytes:
         """Return an 8-byte digest of each of an event's values of an attribute."""
-        digests = b"".join([blake2b(text, digest_size=8).digest() for text in self._attribute(name).texts(event)])
+        texts = self._attribute(name).texts(event) if name in self._block.attribute_place else ()
+        digests = b"".join([blake2b(text, digest_size=8).digest() for text in texts])
         self.size += len(digests)
         return digests
+
+    def has(self, per: tuple[str, ...]) -> bool:
+        """Return whether the block has each of these attributes, which costs nothing per event."""
+        return all(name in self._block.attribute_place for name in per)
 
     def complete(self, per: tuple[str, ...]) -> npt.NDArray[np.bool_]:
         """Return whether each event has all of these attributes."""
@@ -58,7 +65,7 @@ class _Attribute:
     """The values of one attribute. Each distinct value is encoded once, and only if an event needs it."""
 
     def __init__(self, block: EventBlock, name: str) -> None:
-        entries = np.flatnonzero(block.term_attribute[block.term] == block.attribute_place.get(name, -1))
+        entries = np.flatnonzero(block.term_attribute[block.term] == block.attribute_place[name])
         starts = np.searchsorted(entries, block.offsets)
         self.present = np.diff(starts) > 0
         self._keys, self._name = block.keys, _encode(name)

@@ -42,13 +42,13 @@ def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = Non
     ids, scores = snapshot.ids(ordered), ordered.score.tolist()
     starts = np.flatnonzero(np.diff(ordered.event, prepend=-1) | np.diff(shape_of_match, prepend=-1))
     bounds = [*starts.tolist(), len(ids)]
-    complete = {shape.per: keys.complete(shape.per) for shape in shapes if shape.on_change}
+    complete = {shape.per: keys.complete(shape.per) for shape in shapes if shape.on_change and keys.has(shape.per)}
     for number, (row, code) in enumerate(
         zip(ordered.event[starts].tolist(), shape_of_match[starts].tolist(), strict=True)
     ):
         (per, distinct, on_change), start, stop = shapes[code], bounds[number], bounds[number + 1]
         values = keys.digests(distinct, row) if distinct else b""
-        if (values or not distinct) and (not on_change or complete[per][row]):
+        if (values or not distinct) and (not on_change or (per in complete and complete[per][row])):
             groups[row].append(MatchGroup(keys.key(per, row), ids[start:stop], scores[start:stop], values))
         if is_bounded and keys.size > MAX_KEY_BYTES:
             raise TooManyMatches

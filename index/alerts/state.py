@@ -19,7 +19,7 @@ from tocsin.index.reference.alert_oracle import RETENTION
 from tocsin.schemas.alerts import decode_policy
 from tocsin.schemas.records import AlertStatus
 
-DEFAULT_MEMORY_BYTES = 2_000_000_000
+MIN_MEMORY_BYTES, DEFAULT_MEMORY_BYTES, MAX_MEMORY_BYTES = 100_000, 500_000_000, 100_000_000_000
 
 _STATUSES: dict[int, AlertStatus] = {at.FIRING: "firing", at.SILENT: "silent", at.ENDED: "resolved"}
 _POLICY_COLUMNS = [at.COOLDOWN, at.COUNT, at.WITHIN, at.IS_DISTINCT, at.ON_CHANGE, at.FOR, at.SILENCE, at.RESOLVED]
@@ -137,6 +137,7 @@ class AlertState:
             if self.size > self._tables.counters[at.FULL_BYTES]:
                 self._compact()
             self._reserve(largest)
+            self._tables.counters[at.OUTPUTS] = 0  # here, so that an interrupted call leaves no stale rows
             step = apply_steps(flat.steps, step, self._tables)
             firings += self._take_output(flat, events)
         self.suppressed += flat.candidates - sum(firing.status == "firing" for firing in firings)
@@ -149,6 +150,7 @@ class AlertState:
         counters[at.NOW] = max(counters[at.NOW], clock)
         is_done = False
         while not is_done:
+            self._tables.counters[at.OUTPUTS] = 0
             is_done = fire_timers(self._tables)
             yield self._take_output(None, ())
         if counters[at.CLOCK] >= counters[at.NEXT_COMPACTION]:
@@ -223,7 +225,6 @@ class AlertState:
             subscription = self._definitions[slot]
             assert subscription is not None, "the kernel skips removed subscriptions"
             firings.append(Firing(cause, subscription, _STATUSES[status], key, score, cited))
-        tables.counters[at.OUTPUTS] = 0
         return firings
 
 

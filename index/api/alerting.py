@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Iterable
 from datetime import timedelta
 from typing import Any
@@ -11,11 +12,13 @@ import msgspec
 from tocsin.index.alerts.changes import ChangeTracker
 from tocsin.index.alerts.matching import match_policies
 from tocsin.index.alerts.messages import AlertEvent, Firing
-from tocsin.index.alerts.state import AlertState
+from tocsin.index.alerts.state import MAX_MEMORY_BYTES, MIN_MEMORY_BYTES, AlertState
 from tocsin.index.api.results import Alert
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import Snapshot
+from tocsin.index.storage.array_file import ArrayFile
 from tocsin.schemas.alerts import encode_policy
+from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.values import SCORE_SCALE
@@ -28,14 +31,26 @@ class MatcherAlerts:
 
     Attributes
     ----------
-    state
-        What the policies remember.
+    saved
+        A saved state to start from. It is copied to memory only if a policy is applied or changed.
     """
 
-    def __init__(self, state: AlertState) -> None:
-        self.state = state
+    def __init__(self, memory_bytes: int) -> None:
+        if not MIN_MEMORY_BYTES <= operator.index(memory_bytes) <= MAX_MEMORY_BYTES:
+            raise TocsinError(
+                f"alert_memory_bytes must be from {MIN_MEMORY_BYTES:,} to {MAX_MEMORY_BYTES:,}; got {memory_bytes:,}"
+            )
+        self.saved: ArrayFile | None = None
+        self._state = AlertState(memory_bytes)
         self._tracker = ChangeTracker()
         self._followed: Snapshot | None = None
+
+    @property
+    def state(self) -> AlertState:
+        """What the policies remember."""
+        if self.saved is not None:
+            self._state, self.saved = AlertState.from_arrays(self.saved.arrays), None
+        return self._state
 
     def follow(self, snapshot: Snapshot) -> None:
         """Bring the state's subscriptions up to date."""

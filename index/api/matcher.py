@@ -11,7 +11,7 @@ from typing import Any, Self
 import numpy as np
 
 from tocsin.index.alerts.messages import AlertEvent
-from tocsin.index.alerts.state import DEFAULT_MEMORY_BYTES, AlertState
+from tocsin.index.alerts.state import DEFAULT_MEMORY_BYTES
 from tocsin.index.api import conversion
 from tocsin.index.api.alerting import MatcherAlerts, alert_events
 from tocsin.index.api.compile_notice import report_first_compilation
@@ -76,7 +76,7 @@ class Matcher:
         self._loader: IndexLoader | None = None  # set for a read-only matcher
         self._decoder = EventDecoder(EVERYTHING, limits)
         self._lock = threading.Lock()
-        self._alerts = MatcherAlerts(AlertState(alert_memory_bytes))
+        self._alerts = MatcherAlerts(alert_memory_bytes)
 
     @classmethod
     def open(cls, directory: AnyPath, *, limits: Limits = DEFAULT_LIMITS) -> Self:
@@ -90,8 +90,7 @@ class Matcher:
         matcher = cls(limits=limits)
         matcher._loader = IndexLoader(directory)
         matcher.refresh()
-        if (saved := matcher._loader.alert_state) is not None:
-            matcher._alerts = MatcherAlerts(AlertState.from_arrays(saved.arrays))
+        matcher._alerts.saved = matcher._loader.open_alert_state()
         return matcher
 
     @classmethod
@@ -296,7 +295,8 @@ class Matcher:
     ) -> list[list[Match | Alert]]:
         """Return the notifications that the job would send for each event, and remember the events for later ones.
 
-        An event has its top-k matches among the subscriptions without a policy, and then its alerts by id.
+        An event has its top-k matches among the subscriptions without a policy, and then its alerts by id. If
+        the call is interrupted, or ``on_error`` raises, some events may be remembered whose alerts were not returned.
 
         Parameters
         ----------

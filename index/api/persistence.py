@@ -32,18 +32,11 @@ ALERT_STATE_KIND = "alert state"
 
 
 class IndexLoader:
-    """Loads the latest version of a directory, reusing the segments that it has memory-mapped before.
-
-    Attributes
-    ----------
-    alert_state
-        The file with the alert state of the loaded version, if it has one.
-    """
+    """Loads the latest version of a directory, reusing the segments that it has memory-mapped before."""
 
     def __init__(self, directory: AnyPath) -> None:
         self.directory = directory
         self._manifest = EMPTY
-        self.alert_state: ArrayFile | None = None
         self._reader = self._new_reader()
 
     def load(self) -> MemoryIndex:
@@ -55,6 +48,13 @@ class IndexLoader:
         else:
             engine = self._manifest.source.partition(SOURCE)[2] or "block"
         return MemoryIndex(engine_named(engine), snapshot)
+
+    def open_alert_state(self) -> ArrayFile | None:
+        """Verify and map the alert state of the version that was loaded last, if it has one."""
+        if not (name := self._manifest.alert_state):
+            return None
+        with _damage_explained():
+            return open_arrays(IndexDirectory.of(self.directory).alert_state(name), ALERT_STATE_KIND, VERIFY_ALL)
 
     def _read_latest(self) -> Snapshot:
         while True:
@@ -68,8 +68,6 @@ class IndexLoader:
                 self._reader = self._new_reader()  # the index was rebuilt, so the reader's version numbers are stale
             self._manifest = manifest
             try:
-                path = IndexDirectory.of(self.directory).alert_state(manifest.alert_state)
-                self.alert_state = open_arrays(path, ALERT_STATE_KIND, VERIFY_ALL) if manifest.alert_state else None
                 return self._reader.at(manifest.version)
             except DamagedFile:
                 if latest_version(self.directory) == manifest.version:  # otherwise it was garbage-collected
@@ -85,12 +83,12 @@ def save_index(snapshot: Snapshot, engine: Engine, directory: AnyPath, alerts: A
     base = _replaceable_version(layout)
     layout.create()
     entries = [_write(layout, live, engine, base) for live in snapshot.segments]
-    manifest = base.successor(entries, source=SOURCE + engine.name)
+    name = ""
     if alerts is not None and (len(alerts) or alerts.memory_bytes != DEFAULT_MEMORY_BYTES):
-        manifest = msgspec.structs.replace(manifest, alert_state=files.unique_name())
-        write_arrays(layout.alert_state(manifest.alert_state), ALERT_STATE_KIND, {}, alerts.to_arrays())
+        name = files.unique_name()
+        write_arrays(layout.alert_state(name), ALERT_STATE_KIND, {}, alerts.to_arrays())
     try:
-        publish(layout, manifest)
+        publish(layout, msgspec.structs.replace(base.successor(entries, source=SOURCE + engine.name), alert_state=name))
     except VersionTaken:
         raise TocsinError(f"another process wrote to {directory} during this save; save again") from None
     collect(layout)

@@ -107,6 +107,7 @@ class Manifest(msgspec.Struct, frozen=True, omit_defaults=True):
             segments=tuple(segments),
             analyser=self.analyser if self.version else analyser(),
             shards=self.shards if self.version else shards,
+            alert_state=self.alert_state,
         )
 
 

@@ -16,7 +16,7 @@ from tocsin.schemas.expression import Expression
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Subscription
-from tocsin.schemas.validation.likely_mistakes import find_likely_mistakes
+from tocsin.schemas.validation.likely_mistakes import find_likely_mistakes, find_policy_mistakes
 from tocsin.schemas.values import WEIGHT_SUM_LIMIT
 
 __all__ = ["decode_event", "decode_id", "decode_subscription", "encode_event", "encode_subscription"]
@@ -95,6 +95,9 @@ def decode_subscription(
         subscription, is_imported = _decode_any(id, value, limits, warn)
     if warn is not None and not is_imported:
         for message in find_likely_mistakes(subscription.expression):
+            warn(message)
+    if warn is not None and subscription.alert is not None:
+        for message in find_policy_mistakes(subscription.alert):
             warn(message)
     return subscription
 

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
+from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.expression import Attribute, Derive, Expression, Glob, Matches
 
 MAX_WARNINGS: Final = 5
@@ -15,6 +16,9 @@ _GLOB_SPECIAL: Final = "*?[]\\!^-"
 _DRIVE_AND_WILDCARD: Final = re.compile(r"[A-Za-z]:\\([*?])")
 _POSITION: Final = re.compile(r"\.\d{1,2}(?=\.|\Z)|\[(?:-?\d+|\*)?\]")
 """A longer number is likelier a key, such as a status code or a year."""
+
+_NO_ATTRIBUTE: Final = re.compile(r"\w\(.*\)\Z|(?:\A|\.)\*\Z|\A\$(?!key\Z|topic\Z|headers\.)")
+"""A function call, a wildcard, or a name with ``$`` that is none of a record's."""
 
 _CASE_FUNCTIONS: Final[dict[str, Callable[[str], str]]] = {"lower": str.lower, "words": str.lower, "upper": str.upper}
 _KEEP_CASE: Final = ("substring", "unaccent")
@@ -44,6 +48,18 @@ def find_likely_mistakes(expression: Expression) -> list[str]:
         if isinstance(attribute, Derive) and (message := _wrong_case(node, attribute)):
             messages[message] = None
     return list(messages)[:MAX_WARNINGS]
+
+
+def find_policy_mistakes(policy: AlertPolicy) -> Iterator[str]:
+    """Yield a message for each name in a policy that is probably no attribute, and so is absent from every event."""
+    for name in (*policy.per, policy.distinct):
+        if _NO_ATTRIBUTE.search(name):
+            yield (
+                f"the alert policy reads {name!r:.80} as the name of a field; it takes no functions or wildcards, and "
+                "a record's own attributes are $key, $topic and $headers.NAME"
+            )
+        elif message := _position(name):
+            yield message
 
 
 def _position(attribute: Attribute) -> str | None:

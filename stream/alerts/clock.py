@@ -27,7 +27,7 @@ class AlertClock:
         """Add end offsets that were requested after ``moment``. In a long backlog the readings are thinned out."""
         with self._lock:
             if len(self._readings) == MAX_READINGS:
-                del self._readings[::2]
+                del self._readings[1::2]  # the first is the next to be reached
             self._readings.append((moment, ends))
 
     def at(self, committed: Offsets) -> int:

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import threading
 import time
-import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 import msgspec
 import pyarrow as pa
 
-from tocsin.index.alerts.changes import Changes, ChangeTracker
 from tocsin.index.segments.deletions import read_deletions
 from tocsin.index.segments.manifest import SegmentEntry, read_manifest
 from tocsin.index.segments.segment_cache import SegmentCache
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.schemas.errors import TocsinError, first_line
+from tocsin.stream.alerts.change_writer import ChangeWriter
 from tocsin.stream.alerts.clock import UNKNOWN, AlertClock
 from tocsin.stream.alerts.position import AlertOutput, Position
 from tocsin.stream.alerts.stage import AlertStage, StageContext
@@ -24,7 +23,7 @@ from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.commit.progress import Stopping
 from tocsin.stream.common.offsets import Offsets, SourceTopics, at_least
-from tocsin.stream.encoding.alert_log import CHANGES_KEY, MARKER_KEY, ChangeList, Marker
+from tocsin.stream.encoding.alert_log import MARKER_KEY, Marker
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topic_identity import TopicIdentity
 from tocsin.stream.workers import rows
@@ -35,9 +34,6 @@ TICK_SECONDS = 1.0
 
 IDLE_MARKER_SECONDS = 60.0
 """An idle job without a due deadline writes a marker at this interval, which lets entries expire."""
-
-CHANGES_AT_ONCE = 2_000
-TRANSACTION_BYTES = 16_000_000
 
 STOP_SECONDS = 2.0
 
@@ -69,8 +65,9 @@ class AlertFeed:
     ) -> None:
         self._context, self._log, self._events, self._ends = context, log, events, ends
         self._layout = IndexDirectory.of(index)
-        self._segments, self._tracker = SegmentCache(self._layout), ChangeTracker()
-        self._version, self._token = -1, ""
+        self._segments = SegmentCache(self._layout)
+        self._writer: ChangeWriter | None = None
+        self._version = -1
         self._entries: list[SegmentEntry] | None = None
         self._output: AlertOutput | None = None
         self._stage: AlertStage | None = None
@@ -130,15 +127,12 @@ class AlertFeed:
         if entries and self._stage is None:
             self._start_first_use()
         if self._stage is not None and entries != self._entries:
-            self._await_stage(self._stage)
-            segments = [(self._segments.get(entry), read_deletions(self._layout, entry)) for entry in entries]
-            self._segments.keep(entries)
-            self._write_changes(self._tracker.compare(segments, self._stage.state))
+            self._write_changes(self._stage, entries)
         self._version, self._entries = version, entries
 
     def marker_rows(self, end: Offsets) -> list[pa.RecordBatch]:
         """Return the row that ends the round, if one is needed. It must commit with or after the offsets ``end``."""
-        if self._stage is None or (not self._entries and self._marked_at is not None):
+        if self._stage is None or (not self._has_state() and self._marked_at is not None):
             return []
         committed, self._marked_at = self._events.committed, time.monotonic()
         clock = self._clock.at(committed | at_least(end, committed))
@@ -185,26 +179,17 @@ class AlertFeed:
         output = AlertOutput(self._context.settings, self._log)
         self.start(output, output.read_position(self._ends) or output.reset(self._ends))
 
-    def _await_stage(self, stage: AlertStage) -> None:
-        """Wait until the stage has applied all changes, after which its subscriptions can be read without a lock."""
-        with stage.changed:
-            while self.is_recovering() or (self._token and stage.token != self._token):
-                stage.changed.wait(0.1)
-                self._raise_error()
-                self._context.progress.sleep(0.0)  # raises if the job is stopping
+    def _write_changes(self, stage: AlertStage, entries: list[SegmentEntry]) -> None:
+        while self.is_recovering():
+            self._raise_error()
+            self._context.progress.sleep(0.02)
+        self._writer = self._writer or ChangeWriter(stage, self._events)
+        self._writer.write([(self._segments.get(entry), read_deletions(self._layout, entry)) for entry in entries])
+        self._segments.keep(entries)
 
-    def _write_changes(self, changes: Changes) -> None:
-        pending, size = [], 0
-        for start in range(0, max(len(changes.changed), len(changes.removed)), CHANGES_AT_ONCE):
-            part, self._token = slice(start, start + CHANGES_AT_ONCE), uuid.uuid4().hex
-            value = msgspec.msgpack.encode(ChangeList(self._token, changes.changed[part], changes.removed[part]))
-            pending.append((int(Kind.ALERT_LOG), CHANGES_KEY, value))
-            if (size := size + len(value)) >= TRANSACTION_BYTES:
-                self._events.commit_rows(pending)
-                pending, size = [], 0
-        if pending:
-            self._events.commit_rows(pending)
-            failpoints.reach("alerts.changed")
+    def _has_state(self) -> bool:
+        """Return whether rounds are needed. The keys of removed subscriptions are freed only as the clock advances."""
+        return bool(self._entries) or (self._stage is not None and self._stage.state.keys > 0)
 
     def _is_marker_due(self) -> bool:
         """Without a reading that has been reached, a micro-batch of an earlier run may be partly committed."""
@@ -214,7 +199,7 @@ class AlertFeed:
         if self._marked_at is None or self._context.progress.version != self._version:
             return True
         is_overdue = (deadline := self._stage.next_deadline) is not None and deadline <= clock
-        return bool(self._entries) and (is_overdue or time.monotonic() > self._marked_at + IDLE_MARKER_SECONDS)
+        return self._has_state() and (is_overdue or time.monotonic() > self._marked_at + IDLE_MARKER_SECONDS)
 
     def _tick(self) -> None:
         topics = SourceTopics(self._context.settings.topics.event_topics)

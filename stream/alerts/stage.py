@@ -92,19 +92,16 @@ class AlertStage:
     ----------
     state
         Its subscriptions change only when a `ChangeList` is applied.
-    offset, token
-        The offset below which the log has been applied, and the token of the last `ChangeList` before it.
+    offset, last_change
+        The offset below which the log has been applied, and the number of the last `ChangeList` before it.
     next_deadline
         That of the state after the last round.
-    changed
-        Notified when those change.
     """
 
     def __init__(self, context: StageContext, output: AlertOutput, position: Position) -> None:
         self.state = AlertState()
-        self.offset, self.token = -1, ""
+        self.offset, self.last_change = -1, 0
         self.next_deadline: int | None = None
-        self.changed = threading.Condition()
         self.stopping = threading.Event()
         self._context, self._output, self._position = context, output, position
         self._recorder = AlertRecorder(context.folder, context.say)
@@ -149,9 +146,7 @@ class AlertStage:
             if self._is_restored:
                 (offset,) = reader.positions.values()
                 self.next_deadline = self.state.next_deadline
-                with self.changed:
-                    self.offset = offset
-                    self.changed.notify_all()
+                self.offset = offset
                 self._context.instruments.state(self.state.keys, self.state.size)
                 if offset >= self._position.offset:
                     self._recorder.update(self.state)
@@ -170,15 +165,14 @@ class AlertStage:
 
     def _apply_changes(self, offset: int, changes: alert_log.ChangeList) -> None:
         """Apply changes. A round can be open after a crash, and its matches must not count for another policy."""
+        self.state.update((), changes.removed)
+        self._removed.update(changes.removed)
         for new in changes.changed:
             if new.id in self._removed or (self.state.get(new.id) or new).policy != new.policy:
                 self._end_round(offset, None)
                 break
-        self.state.update(changes.changed, changes.removed)
-        self._removed.update(changes.removed)
-        with self.changed:
-            self.token = changes.token
-            self.changed.notify_all()
+        self.state.update(changes.changed)
+        self.last_change = changes.number
 
     def _end_round(self, offset: int, marker: alert_log.Marker | None) -> None:
         """Apply the round that ends at ``offset``, and commit its alerts (steps 1 to 3)."""

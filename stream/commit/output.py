@@ -176,7 +176,9 @@ class TransactionalOutput:
             self._writer.write(part)
 
         with self._busy:
+            offsets_committed_at = self._committed_at
             self._transact(fill)
+            self._committed_at = offsets_committed_at  # or frequent calls would keep `keep_alive` from ever being due
         return self._writer.letters
 
     def commit_at(self, part: Sequence[Row], offsets: Offsets, metadata: str) -> CommitResult:

@@ -354,9 +354,10 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         Annotated[int, Meta(ge=100_000, le=100_000_000_000)],
         Meta(
             description="Limit on what alert policies remember, in the driver's memory. A key takes at least 128 "
-            "bytes. At the limit, the subscriptions that use the most lose their least recently matched keys."
+            "bytes, and the driver can briefly need three times the limit. "
+            "At the limit, the subscriptions that use the most lose their least recently matched keys."
         ),
-    ] = 2_000_000_000
+    ] = 500_000_000
 
 
 class Matching(msgspec.Struct, frozen=True, kw_only=True):

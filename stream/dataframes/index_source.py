@@ -17,7 +17,7 @@ from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.manifest import latest
-from tocsin.index.storage.directory import AnyPath, IndexDirectory
+from tocsin.index.storage.directory import ALERT_STATE, AnyPath, IndexDirectory
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -61,7 +61,7 @@ class IndexSource:
                 subscriptions.save(folder)
                 policies = _count_policies(folder)
 
-            files = pack(save)
+            files = {name: content for name, content in pack(save).items() if not name.endswith(ALERT_STATE)}
             return cls(uuid.uuid4().hex, files, policies=policies)
         if not isinstance(subscriptions, str | PathLike):
             raise TypeError(

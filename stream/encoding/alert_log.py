@@ -27,9 +27,9 @@ _FIRST, _LAST = 1, 2
 
 
 class ChangeList(msgspec.Struct, frozen=True, array_like=True):
-    """Subscriptions with policies that are new, edited or removed. ``token`` is unique to the message."""
+    """Subscriptions with policies that are new, edited or removed. ``number`` increases within a run of the job."""
 
-    token: str
+    number: int
     changed: list[Definition]
     removed: list[bytes]
 

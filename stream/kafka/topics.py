@@ -70,7 +70,11 @@ def ensure_alert_topic(settings: Settings) -> None:
     name, client = alert_topic_of(settings), admin(settings)
     _ensure(settings, {name: RETAINED}, partitions=1)
     for setting, wanted in RETAINED.items():
-        if (found := _setting(client, settings, name, setting)) != wanted:
+        try:
+            found = _setting(client, settings, name, setting)
+        except KeyError:  # services that imitate Kafka may omit a setting
+            continue
+        if found != wanted:
             raise TocsinError(
                 f"the topic {name} has {setting}={found}, so Kafka could delete alert state; change that with: "
                 f"kafka-configs.sh --bootstrap-server {settings.kafka.bootstrap_servers} --alter --entity-type topics "

@@ -95,10 +95,9 @@ class EventBatches(QueryBatches):
         """Advance the alert clock between micro-batches if that is due. Like events, it waits for the subscriptions."""
         if self.alerts is not None:
             with self.alerts.idle() as is_due:
-                if is_due:
-                    known = self.progress.wait_for(self.subscriptions_end(), self.causality_timeout)
+                if is_due and self.progress.reaches(self.subscriptions_end(), self.causality_timeout):
                     with self.barrier.passed(self.progress, self.say):
-                        version = latest_since(self.task.index, known)
+                        version = latest_since(self.task.index, self.progress.version)
                     self.progress.published(version, {})
                     self.alerts.record_changes(version)
                     self.alerts.end_round()

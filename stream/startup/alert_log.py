@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import NamedTuple
 
 from confluent_kafka import Consumer, KafkaException
@@ -14,6 +14,7 @@ from tocsin.stream.config.query_names import ALERTS, alert_topic_of, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topic_identity import TopicIdentity
+from tocsin.stream.kafka.topics import ensure_alert_topic
 
 
 class AlertLog(NamedTuple):
@@ -21,6 +22,12 @@ class AlertLog(NamedTuple):
 
     topic: TopicIdentity | str
     resumed: tuple[AlertOutput, Position] | None = None
+
+
+def create_alert_log(settings: Settings) -> None:
+    """Create the topic if possible, before the producers read its size limit. `open_alert_log` reports any problem."""
+    with suppress(TocsinError):
+        ensure_alert_topic(settings)
 
 
 def open_alert_log(settings: Settings, ends: clients.BrokerMetadata, log: LogFunction) -> AlertLog:

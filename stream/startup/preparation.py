@@ -22,7 +22,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.job_topics import JobTopics
 from tocsin.stream.kafka.state_topic import open_state_topic
 from tocsin.stream.kafka.topics import tombstone_retention_seconds
-from tocsin.stream.startup.alert_log import AlertLog, open_alert_log
+from tocsin.stream.startup.alert_log import AlertLog, create_alert_log, open_alert_log
 from tocsin.stream.startup.bindings import bind
 from tocsin.stream.startup.offset_checks import check_index
 from tocsin.stream.startup.positions import position_event_query, position_subscription_query
@@ -103,6 +103,7 @@ class Preparation:
         state_topic = open_state_topic(self.settings, self.ends, self.say)
         if state_topic is not None:
             topics = replace(topics, written=(*topics.written, state_topic))
+        create_alert_log(self.settings)
         # Creating the producers fences any job with this name that runs elsewhere.
         subscriptions_output = self._subscriptions_output(topics.subscriptions.topic)
         claim = RunClaim(self.settings, subscriptions_output)

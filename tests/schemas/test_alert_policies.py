@@ -28,6 +28,19 @@ def test_a_policy_survives_encoding(condition):
     assert decode_subscription("a", encoded) == decoded(policy, **condition)
 
 
+@pytest.mark.parametrize(
+    ("name", "is_suspect"),
+    [
+        *((name, True) for name in ("lower(host)", "a.*", "*", "$kye", "$headers", "hosts[0]")),
+        *((name, False) for name in ("host", "a.b", "$key", "$topic", "$headers.tenant", "load (max)")),
+    ],
+)
+def test_a_name_that_is_probably_no_attribute_gets_a_warning(name, is_suspect):
+    warnings, record = [], {"filter": "x = 1", "alert": {"per": [name], "cooldown": "1m"}}
+    decode_subscription("a", json.dumps(record).encode(), warn=warnings.append)
+    assert len(warnings) == is_suspect
+
+
 def test_avro_cannot_drop_a_policy():
     with pytest.raises(ValidationError, match="has no alert; use JSON"):
         encode_subscription_avro(decoded({"cooldown": "1s"}))

@@ -1,5 +1,6 @@
 """`Matcher.notify` and the oracle give the documented results, and agree on random histories."""
 
+import copy
 import json
 import random
 import re
@@ -12,7 +13,12 @@ import pytest
 from tests.support.alert_workload import MINUTE, as_oracle_key, as_record, random_event, random_filter, random_policy
 from tests.support.index.golden import DATA, SAVED_PREFIX, START
 from tocsin import Alert, Match, Matcher, TocsinError, ValidationError
+from tocsin.index.engines import engine_named
+from tocsin.index.indexing.compaction import stats_of
+from tocsin.index.indexing.merge import merge
+from tocsin.index.indexing.merge_policy import plan_forced_merge
 from tocsin.index.reference.alert_oracle import AlertOracle, OracleAlert
+from tocsin.index.segments.manifest import latest
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.values import SCORE_SCALE
 
@@ -162,6 +168,36 @@ def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
             both.matcher = Matcher.load(tmp_path)
         statuses.update(result.status for result in found if isinstance(result, Alert))
     assert statuses["firing"] > 100
+
+
+@pytest.mark.parametrize("limit", [-1, 0, 10**12])
+def test_a_memory_limit_out_of_range_is_rejected(limit):
+    with pytest.raises(TocsinError, match="alert_memory_bytes must be from 100,000"):
+        Matcher(alert_memory_bytes=limit)
+
+
+def test_merging_a_saved_index_keeps_its_state_and_a_save_without_policies_drops_it(tmp_path):
+    matcher = with_policy({"cooldown": "forever"}).matcher
+    matcher.notify([{"x": 1}])
+    matcher.save(tmp_path)
+    (plan,) = plan_forced_merge(stats_of(latest(tmp_path).segments), rewrite=True)
+    merge(tmp_path, plan, engine_named("block"))
+    assert Matcher.load(tmp_path).notify([{"x": 1}]) == [[]]
+    Matcher().save(tmp_path)
+    assert latest(tmp_path).alert_state == ""
+
+
+def test_a_following_matcher_alerts_for_a_subscription_that_an_older_save_restores(tmp_path):
+    matcher = Matcher()
+    matcher.add_many({f"s{n}": {"filter": f"x = {n}", "alert": {"cooldown": "1m"}} for n in range(9)})
+    backup = copy.copy(matcher)
+    matcher.remove("s3")
+    matcher.save(tmp_path)
+    follower = Matcher.open(tmp_path)
+    assert follower.notify([{"x": 3}]) == [[]]
+    backup.save(tmp_path)
+    follower.refresh()
+    assert [alert.id for alert in follower.notify([{"x": 3}])[0]] == ["s3"]
 
 
 @pytest.mark.parametrize("directory", sorted(DATA.glob(f"{SAVED_PREFIX}*")), ids=lambda path: path.name)

@@ -1,6 +1,7 @@
 """The alert state stays within its limit, evicts fairly, and depends only on its input."""
 
 import random
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -42,6 +43,21 @@ def test_unbounded_keys_evict_only_the_oldest_of_their_own_subscription():
     assert state.statistics(b"modest") == (100, 100, 0, 0)
     assert not state.process([*(event(key, [b"modest"]) for key in range(100)), event(19_999, [b"flood"])])
     assert state.process([event(0, [b"flood"])])
+
+
+def test_nothing_is_evicted_below_the_limit():
+    state = state_of({b"s": {"cooldown": "forever"}}, limit=128_000)
+    state.process([event(key, [b"s"]) for key in range(1_000)])
+    list(state.advance(1_000 * MINUTE))
+    assert (state.keys, state.evicted) == (1_000, 0)
+
+
+def test_an_interrupted_call_leaves_no_alerts_for_the_next():
+    state = state_of({b"s": {"cooldown": "forever"}})
+    state.process([event("first", [b"s"]), event("second", [b"s"])])
+    with patch.object(state, "_take_output", side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
+        state.process([event(key, [b"s"]) for key in range(50)])
+    assert [alert.key for alert in state.process([event("next", [b"s"])])] == [b'{"k":["next"]}']
 
 
 def test_long_keys_and_windows_count_towards_the_limit():

@@ -3,8 +3,10 @@
 import heapq
 import json
 import random
+import threading
 import time
 from collections import defaultdict
+from dataclasses import replace
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
@@ -20,7 +22,7 @@ from tocsin.schemas.values import SCORE_SCALE
 from tocsin.stream.alerts import feed, rounds, snapshots, stage
 from tocsin.stream.alerts.clock import GRACE, MAX_READINGS, UNKNOWN, AlertClock
 from tocsin.stream.commands.admin.alerts_reset import alerts_reset
-from tocsin.stream.commit import failpoints, task_output
+from tocsin.stream.commit import failpoints, output, task_output
 from tocsin.stream.config.query_names import alert_topic_of
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.counts import recorder
@@ -90,7 +92,7 @@ def by_key(alerts):
     [
         ("driver", 1, ["alerts.changed", "events.produced", "events.offsets-sent", "events.committed", *STAGE_PLACES]),
         ("tasks", 2, ["task.produced", "task.committed", "alerts.unmarked", "alerts.committed"]),
-        ("auto", 1, ["events.offsets-sent", "alerts.offsets-sent"]),
+        ("auto", 1, ["alerts.offsets-sent", "events.committed"]),
         *(
             pytest.param(commit, shards, [*first, "events.committed", *STAGE_PLACES], marks=pytest.mark.exhaustive)
             for commit, shards, first in [
@@ -109,6 +111,7 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
     monkeypatch.setattr(snapshots, "PIECE_BYTES", 20_000)
     monkeypatch.setattr(stage, "MESSAGE_COST", 10_000)
     job = job_with(f"job.commit={commit}", f"job.shards={shards}", "job.max_matches_at_once=40", "job.top=1")
+    job.given += ["job.spool_bytes=100000"] * (commit == "auto" and shards == 1)  # so that both ways commit
     rng, oracle, wanted, minute = random.Random(f"{commit}{shards}"), AlertOracle(), [], 0
     job.subscribe({"plain": {"filter": "x = 0"}})
     job.start()
@@ -190,12 +193,12 @@ def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job
 
 def test_a_restart_delivers_unprocessed_matches_without_new_events_but_none_for_a_removed_id(job_with, armed):
     job = job_with("job.commit=tasks")
-    job.subscribe({"kept": COOLDOWN, "removed": COOLDOWN})
+    job.subscribe({"kept": COOLDOWN, "removed": COOLDOWN, "edited": COOLDOWN | {"filter": "x = 2"}})
     job.publish(0, {"x": 1})
     armed["alerts.unmarked"] = 0
     job.start()
     batch_until_killed(job)
-    job.subscribe({"removed": None})
+    job.subscribe({"removed": None, "edited": {"filter": "x = 2", "alert": {"cooldown": "1m"}}})
     job.start().advance(0)
     assert statuses(job) == [("kept", 0, 0, "firing")]
 
@@ -220,6 +223,58 @@ def test_a_backlog_raises_no_silence_and_a_removed_subscription_none_at_all(job_
     assert (silent["alert"]["key"], silent["event"]["key"]) == ({"$key": ["sensor"]}, "sensor")
 
 
+def test_the_real_clock_stands_still_until_the_events_that_it_has_seen_are_committed(job_with, monkeypatch):
+    monkeypatch.setattr(feed, "TICK_SECONDS", 0.02)
+    job = job_with()
+    job.subscribe({"quiet": {"filter": "x = 1", "alert": {"silence": "5m"}}})
+    for minute in (0, 4):
+        job.publish(0, {"x": 1}, minute)
+    job.end()
+    job.start().batch({0: 1, 1: 0})
+    wait_for(lambda: len(job.run.feed._clock._readings) > 5, 30, "the clock was not read")
+    assert statuses(job) == []
+    job.run.batch()
+    wait_for(lambda: statuses(job) == [("quiet", 0, 1, "silent")], 30, "the idle job reported no silence")
+
+
+def test_neither_matching_nor_an_idle_job_depends_on_a_stage_or_an_index_that_is_behind(job_with, monkeypatch):
+    job, resumed = job_with("job.causality_timeout_seconds=0.1"), threading.Event()
+    job.subscribe({"s": COOLDOWN})
+    job.publish(0, {"x": 1})
+    job.start().batch()
+    job.run.settle()
+    monkeypatch.setattr(failpoints, "reach", lambda place: place == "alerts.produced" and resumed.wait(30))
+    for epoch in ("1", "1", "", None, ""):
+        job.subscribe(
+            {"s": None if epoch is None else {"filter": "x = 1", "alert": {"cooldown": "10m", "epoch": epoch}}}
+        )
+        job.publish(0, {"x": 1})
+        job.run.batch()
+    assert job.run.metric("tocsin_alerts_total", status="firing") == 1
+    resumed.set()
+    assert [offset for _, _, offset, _ in statuses(job)] == [0, 1, 3, 5]
+    job.subscribe({"s": None})
+    job.run.handler = replace(handler := job.run.handler, subscriptions_end=lambda: {0: 1_000})
+    job.run.advance(1)
+    job.run.handler = handler
+    job.run.advance(100)
+    job.run.settle()
+    assert job.run.feed._stage.state.keys == 0, "the last policy's keys are freed too"
+
+
+def test_markers_do_not_keep_the_offsets_of_a_quiet_partition_from_being_refreshed(job_with):
+    job = job_with("job.commit=tasks")
+    job.subscribe({"s": COOLDOWN})
+    job.publish(0, {"x": 1})
+    job.start().batch()
+    events = job.run.prepared.events_output
+    events._committed_at = overdue = time.time() - output.KEEP_ALIVE_SECONDS
+    job.run.feed.end_round()
+    assert events._committed_at == overdue
+    events.keep_alive()
+    assert events._committed_at > overdue
+
+
 def test_missing_and_future_timestamps_count_as_now_and_a_rewound_group_repeats_no_alert(job_with):
     job, now = job_with(), time.time_ns() // 1_000_000
     job.subscribe({"s": {"filter": "x = 1", "alert": {"per": ["k"], "cooldown": "2m"}}})
@@ -239,21 +294,22 @@ def test_an_alert_has_its_subscriptions_topic_and_labels_and_the_events_body(job
     topic = f"own-{random.getrandbits(48)}"
     job = job_with(f"notifications.format={format_}", f"job.emit={emit}", f"topics.outputs={topic}")
     job.subscribe({"a": COOLDOWN | {"labels": {"é": "1"}, "topic": topic}, "b": COOLDOWN})
-    job.publish(0, {"x": 1}, key=b"\xff")
-    job.start("job.include_event=true").batch()
+    job.publish(0, {"x": 1}, key=b"\xff", headers=[("trace", b"7"), ("other", b"")])
+    job.start("job.include_event=true", "notifications.copy_headers=trace").batch()
     job.run.settle()
     a, b = sorted(job.output(topic), key=lambda record: record.key())
     assert (a.key(), a.topic(), b.key(), b.topic()) == (b"a", topic, b"b", job.settings.topics.notifications)
     details = {"key": {}, "status": "firing"}
     if format_ == "json":
         value = json.loads(a.value())
+        assert a.headers() == b.headers() == [("trace", b"7")]
         assert list(value) == ["event", "matches", "event_body", "alert"]
         assert (value["matches"], value["alert"]) == (
             [{"subscription": "a", "score": 1.0, "labels": {"é": "1"}}],
             details,
         )
     else:
-        assert [(name, json.loads(value)) for name, value in b.headers()] == [("tocsin.alert", details)]
+        assert [(name, json.loads(value)) for name, value in b.headers()] == [("trace", 7), ("tocsin.alert", details)]
         assert [(n["rank"], n["event_body"], n["event"]["key_base64"]) for n in job.alerts()] == [(0, {"x": 1}, "/w==")]
 
 
@@ -320,3 +376,11 @@ def test_the_clock_waits_for_the_offsets_of_each_reading_in_bounded_memory():
     assert clock.at({0: 10**6, 1: 6}) == UNKNOWN
     assert 4_000 < clock.at({0: 4_100, 1: 7}) <= 4_100
     assert clock.at({0: 10**6, 1: 7}) == clock.at({}) == 5 * MAX_READINGS - 1
+
+
+def test_the_clock_advances_under_a_steady_lag_of_hours():
+    clock, lag = AlertClock(), 20_000
+    for second in range(1, 4 * lag):
+        clock.add(GRACE + second, {0: second})
+        reached = clock.at({0: second - lag})
+    assert lag < reached < 3 * lag

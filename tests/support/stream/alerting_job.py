@@ -34,8 +34,11 @@ from tocsin.stream.startup.config_checks import notification_encoding
 from tocsin.stream.startup.preparation import Preparation
 from tocsin.stream.workers import rows
 from tocsin.stream.workers.indexer import IndexTask, write_shards
+from tocsin.stream.workers.record_headers import COLUMN_TYPE
 from tocsin.stream.workers.shard_candidates import ORDER, shard_candidates
 from tocsin.stream.workers.shard_merge import merge_batches
+
+SCHEMA = RECORDS.append(pa.field("headers", COLUMN_TYPE))
 
 START_MILLIS = (int(time.time()) - 86_400) // 60 * 60_000
 """Minute 0 of the tests, a day ago."""
@@ -68,11 +71,13 @@ class AlertingJob:
             self.run.index(records)
         return records
 
-    def publish(self, partition, event, minute=0, millis=None, key=None):
+    def publish(self, partition, event, minute=0, millis=None, key=None, headers=()):
         """Add an event, and return its partition and offset. Only the end offsets of the real topic matter."""
         value, offset = event if isinstance(event, bytes) else json.dumps(event).encode(), len(self.events[partition])
         millis = START_MILLIS + 60_000 * minute if millis is None else millis
-        self.events[partition].append(dict(zip(RECORDS.names, (key, value, partition, offset, millis), strict=True)))
+        self.events[partition].append(
+            dict(zip(SCHEMA.names, (key, value, partition, offset, millis, list(headers)), strict=True))
+        )
         self._producer.produce(self.settings.topics.events, b"", partition=partition)
         return partition, offset
 
@@ -129,12 +134,13 @@ class Run:
         version = self.prepared.writer.publish([part.segment for part in parts if part.segment], removed, {})
         self.prepared.progress.published(version, {})
 
-    def batch(self):
-        """Handle a micro-batch of all uncommitted events."""
+    def batch(self, end=None):
+        """Handle a micro-batch of the uncommitted events up to ``end``, by default all."""
+        end = end or self.job.end()
         self.number += 1
-        offsets = json.dumps({self.settings.topics.events: self.job.end()})
+        offsets = json.dumps({self.settings.topics.events: end})
         (self.handler.checkpoint / "offsets" / str(self.number)).write_text("v1\n{}\n" + offsets)
-        self.handler(Frame(self.job.events), self.number)
+        self.handler(Frame([own[: end[partition]] for partition, own in enumerate(self.job.events)]), self.number)
 
     def advance(self, minute):
         """Tick as if the driver had read the end offsets at this minute, plus the grace period."""
@@ -165,7 +171,7 @@ class Frame:
     """Stands for Spark's frame of a micro-batch. It pickles the tasks as Spark does, and runs them in turn."""
 
     def __init__(self, events):
-        self.inputs = [pa.Table.from_pylist(own, RECORDS).to_batches(16) for own in events]
+        self.inputs = [pa.Table.from_pylist(own, SCHEMA).to_batches(16) for own in events]
 
     def mapInArrow(self, function, schema):  # noqa: N802 (Spark's name)
         results = [batch for batches in self.inputs for batch in pickle.loads(pickle.dumps(function))(iter(batches))]
