@@ -20,9 +20,10 @@ import pyarrow as pa
 from tocsin.index.alerts.messages import AlertEvent, Definition, MatchGroup
 from tocsin.index.alerts.state import AlertState
 from tocsin.index.api.event_decoder import EventDecoder
+from tocsin.index.api.search import match_block
 from tocsin.index.block.chunks.spans import DEFAULT_WIDTHS
-from tocsin.index.block.collect import few
 from tocsin.index.block.engine import BlockEngine
+from tocsin.index.block.matcher import BlockMatcher
 from tocsin.index.block.traversal.heaps import MAX_HEAP_SIZE
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Parts
@@ -55,6 +56,7 @@ FILTERS = (
     "lower(a) = 'x' and b % 2 = 0",
     "a contains 'x' or a contains 'yz'",
     "t has 'x' or t glob 'x*y' or t ends with 'x'",
+    "n = 7 and any d where (e = 1) and * = 'z' or upper(t) ends with 'X'",
     "a = 'x' ^2 or flag = true",
     "a = 'x' ^2 or flag = true",
 )
@@ -84,6 +86,8 @@ TOPS = (2, MAX_HEAP_SIZE + 1)
 
 UNSHARED = ("m = 0", "m in (0, 1)", "m = 2 ^2 and k = 2 or m = 2 and n = 2")
 """Matches that no two events share are gathered per event, and sorted if a subscription has several clauses."""
+
+_DUPLICATES = 257
 
 _WIDE_PRIORITIES = (0.1, 1e10)
 
@@ -158,6 +162,7 @@ def _match_as_workers(index: str, engine: str) -> None:
     for events in BLOCKS_OF_PLAIN:
         match(index, version, events, 0, "match", engine)
     match(index, version, [encode_event_avro(Event({"a": ("x",)}))], 0, "match", engine, Decoding("avro"))
+    match_block(matcher.index_reader(index, engine).at(version), _block([{"a": ("x",), "b": (2,)}], 0))
     if engine in [kind.name for kind in KEYWORD_ENGINES]:  # these reject most of FILTERS
         value = msgspec.json.encode({"filter": "a has 'x' and b = 2", "mode": "threshold", "threshold": 0.5})
         version = writer.publish([build_segment(index, [b"partial"], [value], engine)], [], {0: 3})
@@ -168,6 +173,9 @@ def _match_sorted(index: str) -> None:
     """Match multi-chunk blocks, of mixed months and of one month, with few, some and many matches per event."""
     levels = (_levels(i % MONTHS, i // MONTHS) for i in range(MONTHS * LEVELS))
     snapshot = _publish(index, [*map(parse_filter, SCORED), *levels])
+    for live in snapshot.segments:
+        assert isinstance(live.matcher, BlockMatcher)
+        live.matcher.few_matches = 0
     kinds = [*((level, 0) for level in LEVELS_MET), *((LEVELS_MET[0], top) for top in TOPS)]
     for (level, top), (events, months) in product(kinds, ((SORTED, MONTHS), (LONG, 1))):
         snapshot.match(_block([{"m": (i % months,), "k": (level,)} for i in range(events)], top))
@@ -175,8 +183,9 @@ def _match_sorted(index: str) -> None:
 
 def _match_unshared(words: int) -> None:
     """Match events with unshared and then shared matches, one of them weighted, at one mask width."""
-    for wide in (False, True):
+    for wide, has_few in product((False, True), repeat=2):
         segment = BlockEngine(words).open(_unshared_parts(wide))
+        segment.few_matches *= has_few
         for m, repeats in product((0, 2), (1, 4)):
             events = [Event({"m": (m,), "k": (2,)})] * repeats + [Event({"m": (1,)}, {"m": (0.5,)})]
             segment.match(EventBlock.from_events(events))
@@ -192,7 +201,7 @@ def _match_top_k(words: int) -> None:
 @cache
 def _unshared_parts(wide: bool) -> Parts:
     """Index `UNSHARED`. Different kernels order a few matches, many, and scores too ``wide`` to share a sort key."""
-    expressions = [*map(parse_filter, UNSHARED)] * (few.MAX_MATCHES + 1)
+    expressions = [*map(parse_filter, UNSHARED)] * _DUPLICATES
     return BlockEngine().build(
         [
             Subscription(f"{i:04d}", expression, _WIDE_PRIORITIES[i % 2] * wide)

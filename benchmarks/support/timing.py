@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from llvmlite import binding
 
-from tocsin.index.block.simd.instructions import has_feature
+from tocsin.index.jit.instructions import has_feature
 from tocsin.index.columns.gc_pause import no_garbage_collection
 
 Input = TypeVar("Input")

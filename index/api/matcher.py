@@ -44,8 +44,9 @@ _EVENTS_PER_BLOCK = 2048
 class Matcher:
     """A set of subscriptions that events are matched against, with the same results as the streaming job.
 
-    All methods are thread-safe, and each call is atomic. Calls on one matcher run one at a time. A fork waits for the
-    calls in other threads, so the child can use the matcher.
+    All methods are thread-safe, and each call is atomic. Calls of `match` and `match_many` run in parallel, each on the
+    subscriptions as they were when it began. A fork waits for the calls in other threads, so the child can use the
+    matcher.
 
     Until the engine's kernels are compiled, which a child process does once, a slower evaluator gives the same results.
 
@@ -252,9 +253,9 @@ class Matcher:
             if errors:
                 raise errors[0]
             return matches
-        with delay_fork(), self._lock:
-            snapshot = self._snapshot()
-            return match_event(snapshot, self._decoder_for(snapshot).decode_one(text, microseconds, limit))
+        with delay_fork():
+            snapshot, decoder = self._current()
+            return match_event(snapshot, decoder.decode_one(text, microseconds, limit))
 
     def match_many(
         self,
@@ -375,19 +376,26 @@ class Matcher:
 
     def _match_blocks(self, texts: list[bytes], time: int, top: int, stops: bool) -> Outcome:
         """Match events with the engine. If ``stops`` is set, give up at the first block with an invalid event."""
-        matches: list[list[Match]] = [[] for _ in texts]
+        matches: list[list[Match]] = []
         errors: dict[int, ValidationError] = {}
-        with delay_fork(), self._lock:
-            snapshot = self._snapshot()
+        with delay_fork():
+            snapshot, decoder = self._current()
             for start in range(0, len(texts), _EVENTS_PER_BLOCK):
                 some = texts[start : start + _EVENTS_PER_BLOCK]
-                rows, block, rejected = self._decoder_for(snapshot).decode_many(some, np.full(len(some), time), top)
+                _, block, rejected = decoder.decode_many(some, np.full(len(some), time), top)
                 errors |= {start + row: problem for row, problem in rejected.items()}
                 if rejected and stops:
                     break
-                for row, found in zip(rows.tolist(), match_block(snapshot, block), strict=True):
-                    matches[start + row] = found
+                matches += match_block(snapshot, block)
+                for row in sorted(rejected):
+                    matches.insert(start + row, [])
         return matches, errors
+
+    def _current(self) -> tuple[Snapshot, EventDecoder]:
+        """Return the subscriptions as of now and their decoder. Both can be used without the lock."""
+        with self._lock:
+            snapshot = self._snapshot()
+            return snapshot, self._decoder_for(snapshot)
 
     def _validate(self, given: SubscriptionInput) -> records.Subscription:
         with delay_fork():  # lazy imports, cached properties and RE2 take locks too

@@ -31,7 +31,7 @@ class Subscription(_KeywordFields, frozen=True):
     topic: str | None = None
 
 
-class Match(msgspec.Struct, frozen=True):
+class Match(msgspec.Struct, frozen=True, gc=False):
     """A subscription that an event satisfies, with the score and labels that a notification would carry."""
 
     id: str

@@ -2,29 +2,39 @@
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property, partial
 from typing import Literal
 
 import numpy as np
-import numpy.typing as npt
 
-from tocsin.index.block.chunks.fill_masks import fill_chunk
+from tocsin.index.block.chunks.event_order import ChunkPlanner, EventOrder
 from tocsin.index.block.chunks.spans import DEFAULT_WIDTHS, Span, Words, spans
-from tocsin.index.block.chunks.translate import TranslatedBlock, Translator
+from tocsin.index.block.chunks.translated_block import TranslatedBlock, Translation
+from tocsin.index.block.collect import few
 from tocsin.index.block.collect.collector import Collector
-from tocsin.index.block.collect.few import SmallChunkCollector
 from tocsin.index.block.collect.results import Part, SortedPart, write_matches
 from tocsin.index.block.collect.top_k_results import collect_heaps
 from tocsin.index.block.evaluation import groups
 from tocsin.index.block.evaluation.ordinal_lists import OrdinalLists
-from tocsin.index.block.format.layout import Int32s, Int64s, PostingArrays, PredicateArrays, ScoreArrays, Sizes
+from tocsin.index.block.format.layout import (
+    Int32s,
+    Int64s,
+    PostingArrays,
+    PredicateArrays,
+    PredicateOffsets,
+    ScoreArrays,
+    Sizes,
+    UInt32s,
+)
 from tocsin.index.block.side_indexes.lookup import PLAN, SideIndexes
-from tocsin.index.block.side_indexes.truths import TooManyTruths, with_true_rows
+from tocsin.index.block.side_indexes.truths import TooManyTruths
 from tocsin.index.block.sorting.match_sort import sort_matches
+from tocsin.index.block.translation.tables import SegmentTables
+from tocsin.index.block.translation.translator import Translator
 from tocsin.index.block.traversal import all_matches, top_k
 from tocsin.index.block.traversal.context import MatchContext
-from tocsin.index.block.traversal.heaps import MAX_HEAP_SIZE, MAX_TOP_K, TopKHeaps, heap_runs
+from tocsin.index.block.traversal.heaps import MAX_HEAP_SIZE, MAX_TOP_K, heap_runs
 from tocsin.index.block.traversal.hits import HitBuffer, HitCounts
 from tocsin.index.block.traversal.workspace import Workspace
 from tocsin.index.contract.arrays import load_group, read_only
@@ -32,7 +42,8 @@ from tocsin.index.contract.engine import Parts, TooManyMatches
 from tocsin.index.contract.matches import Matches, MatchRows
 from tocsin.index.contract.min_scores import NO_MIN_SCORE
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.jit.locks import delay_fork, synchronized
+from tocsin.index.events.projection import Projection
+from tocsin.index.jit.locks import delay_fork
 from tocsin.index.jit.prepared import prepared
 
 _LONG_MASKS = 1 << 25
@@ -43,7 +54,7 @@ _NO_FLOOR = np.full(64 * DEFAULT_WIDTHS[-1], NO_MIN_SCORE)
 
 
 class BlockMatcher:
-    """Matches events against one segment. It owns scratch buffers, so calls run one at a time.
+    """Matches events against one segment. Calls from several threads run in parallel.
 
     Parameters
     ----------
@@ -56,6 +67,8 @@ class BlockMatcher:
     ----------
     postings
         The segment's posting lists.
+    few_matches
+        A chunk with at most this many matches goes to `tocsin.index.block.collect.few`.
     """
 
     is_bounded: Literal[True] = True
@@ -73,160 +86,203 @@ class BlockMatcher:
             "owner_list": np.zeros(0, np.int32),
             **parts,
         }
-        parts = {name: read_only(known, name) for name in known}
+        self._parts = parts = {name: read_only(known, name) for name in known}
         self._sizes = Sizes(*parts["sizes"].tolist())
         self._rows = prepared(load_group(PredicateArrays, parts))
         self.postings = prepared(load_group(PostingArrays, parts))
         self._scores = prepared(load_group(ScoreArrays, parts))
-        self._translator = Translator(parts)
-        self._side = SideIndexes(parts, lambda nested: BlockMatcher(nested, words)) if PLAN in parts else None
-        self._workspace = Workspace(self._sizes, self._rows, self.postings, attributes, self._translator.axes)
+        self._planner = ChunkPlanner(parts, read_only(parts, "term_tags"))
         self._without_deletions = OrdinalLists(self.postings.owner_list_start, self.postings.owner_list, self.count)
-        self._ordinal_lists = prepared(self._without_deletions)
+        self._deletions: tuple[UInt32s | None, OrdinalLists] = None, prepared(self._without_deletions)
         self._words = words
-        chosen = (
-            DEFAULT_WIDTHS[1:]
-            if self._workspace.mask_bytes(DEFAULT_WIDTHS[-1]) <= _LONG_MASKS
-            else DEFAULT_WIDTHS[1:-1]
-        )
+        has_short_masks = 8 * DEFAULT_WIDTHS[-1] * PredicateOffsets.of(self._rows, self.postings).rows <= _LONG_MASKS
+        chosen = DEFAULT_WIDTHS[1:] if has_short_masks else DEFAULT_WIDTHS[1:-1]
         self._chunk_sizes = [64 * width for width in ((words,) if words else chosen)]
-        self._deleted: npt.NDArray[np.uint32] | None = None
-        self._budget: int | None = None
-        self._expected = 0
-        self._few = SmallChunkCollector()
-        self._lock = threading.RLock()
+        self._idle: list[_Searcher] = []  # each list operation is atomic
+        self.few_matches = few.MAX_MATCHES
 
     @property
     def count(self) -> int:
         """The number of subscriptions, including deleted ones."""
         return self._sizes.subscriptions
 
-    @synchronized
+    @property
+    def projection(self) -> Projection:
+        """What a block should have. With fewer paths, some predicates read the documents of its events."""
+        return self._tables.projection
+
+    @property
+    def reads_documents(self) -> bool:
+        """Whether a block with the `projection` can be matched only if it also has its events."""
+        return self._tables.reads_documents
+
+    @cached_property
+    def _tables(self) -> SegmentTables:
+        parts, open_ = self._parts, partial(BlockMatcher, words=self._words)
+        return SegmentTables(parts, SideIndexes(parts, open_) if PLAN in parts else None)
+
     def match(
-        self,
-        block: EventBlock,
-        dead: npt.NDArray[np.uint32] | None = None,
-        most: int | None = None,
-        floor: Int64s | None = None,
+        self, block: EventBlock, dead: UInt32s | None = None, most: int | None = None, floor: Int64s | None = None
     ) -> Matches:
         """Match every event of the block; see `tocsin.index.contract.engine.BoundedMatcher.match`."""
-        if dead is not self._deleted:  # a reader passes the same array until its version changes
-            self._ordinal_lists, self._deleted = prepared(self._without_deletions.with_deleted(dead)), dead
-        self._budget = None if most is None or block.size < 2 else most
-        return self._match_mixed(block, floor)
+        with delay_fork():
+            deleted, lists = self._deletions
+            if dead is not deleted:  # a reader passes the same array until its version changes
+                _, lists = self._deletions = dead, prepared(self._without_deletions.with_deleted(dead))
+            if self._tables.families:
+                block.used_families.append(self._tables.families)
+            searcher, translation = self._acquire(), Translation.acquire()
+            searcher.lists, searcher.budget = lists, None if block.size < 2 else most
+            try:
+                return self._match_mixed(searcher, translation, block, floor)
+            finally:
+                translation.release()
+                if searcher.workspace.is_clean:
+                    self._idle.append(searcher)
 
-    def _match_mixed(self, block: EventBlock, floor: Int64s | None) -> Matches:
-        """Match events with any ``top``, in halves if the side indexes find too many true predicates at once."""
-        tops = set(block.top.tolist())
+    def iter_chunks(self, block: EventBlock) -> Iterator[tuple[Int64s, MatchContext, int]]:
+        """Yield each chunk's events, its match context and its number of selected groups, without top-k pruning."""
+        searcher, translation = self._acquire(), Translation()
+        order, chunk_spans = self._plan(searcher, translation, block)
+        for span in chunk_spans:
+            context, touched = searcher.workspace.begin(translation.block, order.event, span, self._deletions[1])
+            yield (
+                order.event[span.first : span.stop],
+                context,
+                groups.select_groups((0,) * span.words, context, touched),
+            )
+            searcher.workspace.end(context, touched)
+        self._idle.append(searcher)
+
+    def _acquire(self) -> _Searcher:
         try:
-            if tops <= {0}:
-                return self._match_all(block)
-            if min(tops) > 0 and max(tops) <= MAX_TOP_K:
-                return self._match_top_k(block, max(tops), floor)
-            is_top_k = (block.top > 0) & (block.top <= MAX_TOP_K)
-            if not is_top_k.any():
-                return _truncate(self._match_all(block), block.top)
-            # Top-k events and all-matches events use different traversals, so match them separately.
-            subsets = [np.flatnonzero(is_top_k), np.flatnonzero(~is_top_k)]
+            return self._idle.pop()
+        except IndexError:
+            # Only score programs and leaves that add up several weights search an event's terms.
+            always_sort = len(self._scores.clause_owner) > 0 or self._tables.has_derived
+            workspace = Workspace(self._sizes, self._rows, self.postings, self._scores, always_sort)
+            return _Searcher(Translator(self._tables), workspace, self._deletions[1])
+
+    def _plan(
+        self, searcher: _Searcher, translation: Translation, block: EventBlock
+    ) -> tuple[EventOrder, Sequence[Span]]:
+        """Translate a block and divide it into chunks."""
+        searcher.translator.translate(block, translation)
+        order = self._planner.order(translation.block, self._chunk_sizes)
+        return order, spans(tuple(order.cuts.tolist()), self._words)
+
+    def _match_mixed(
+        self, searcher: _Searcher, translation: Translation, block: EventBlock, floor: Int64s | None
+    ) -> Matches:
+        """Match events with any ``top``, in halves if the side indexes find too many true predicates at once."""
+        low, high = block.top_range
+        is_top_k = 0 < low <= high <= MAX_TOP_K
+        # Top-k events and all-matches events use different traversals, so they are matched separately.
+        if high and not is_top_k and (chosen := (block.top > 0) & (block.top <= MAX_TOP_K)).any():
+            return self._match_subsets(searcher, translation, block, floor, map(np.flatnonzero, (chosen, ~chosen)))
+        try:
+            order, chunk_spans = self._plan(searcher, translation, block)
         except TooManyTruths:
-            subsets = np.array_split(np.arange(block.size), 2)
+            return self._match_subsets(searcher, translation, block, floor, np.array_split(np.arange(block.size), 2))
+        parts: list[Part] = []
+        for span in chunk_spans:
+            if is_top_k:
+                parts.append(searcher.find_top_k(translation.block, order.event, span, block.top, high, floor))
+            else:
+                parts += searcher.find_all(translation.block, order.event, span, self.few_matches)
+        matches = write_matches(parts, order)
+        return _truncate(matches, block.top) if high and not is_top_k else matches
+
+    def _match_subsets(
+        self,
+        searcher: _Searcher,
+        translation: Translation,
+        block: EventBlock,
+        floor: Int64s | None,
+        subsets: Iterable[Int64s],
+    ) -> Matches:
         result = []
         for rows in subsets:
-            part = self._match_mixed(block.take(rows), None if floor is None else floor[rows]).rows()
+            part = self._match_mixed(
+                searcher, translation, block.take(rows), None if floor is None else floor[rows]
+            ).rows()
             result.append(part._replace(event=rows[part.event].astype(np.int32)))
         both = MatchRows.joined(result)
         return both.take(np.argsort(both.event, kind="stable")).matches(block.size)
 
-    def iter_chunks(self, block: EventBlock) -> Iterator[tuple[Int64s, MatchContext, int]]:
-        """Yield each chunk's events, its match context and its number of selected groups, without top-k pruning."""
-        with delay_fork(), self._lock:
-            view, chunk_spans = self._view(block)
-            for span in chunk_spans:
-                context, touched = self._begin_chunk(view, span)
-                selected = groups.select_groups((0,) * span.words, context, touched)
-                yield view.order.event[span.first : span.stop], context, selected
-                self._workspace.end(context.chunk, touched)
 
-    def _view(self, block: EventBlock) -> tuple[TranslatedBlock, Sequence[Span]]:
-        if self._side is None:
-            view = self._translator.view(block, self._chunk_sizes)
-        else:
-            true_rows = self._side.true_rows(block)
-            view = self._translator.view(self._side.with_fields(block), self._chunk_sizes)
-            view = view._replace(terms=with_true_rows(view.terms, *true_rows))
-        return view, spans(tuple(view.order.cuts.tolist()), self._words)
+class _Searcher:
+    """The state with which one thread matches chunks against a segment.
 
-    def _match_all(self, block: EventBlock) -> Matches:
-        view, chunk_spans = self._view(block)
-        return write_matches([part for span in chunk_spans for part in self._all_of_chunk(view, span)], view.order)
+    Attributes
+    ----------
+    lists, budget
+        For the current call: the deleted ordinals, and the number of matches that it may still find, if limited.
+    """
 
-    def _match_top_k(self, block: EventBlock, max_top: int, floor: Int64s | None) -> Matches:
-        view, chunk_spans = self._view(block)
-        chunks = [(span.first, self._top_k_of_chunk(view, span, block.top, floor)) for span in chunk_spans]
-        if max_top <= MAX_HEAP_SIZE:
-            return write_matches([SortedPart(first, collect_heaps(heaps)) for first, heaps in chunks], view.order)
-        rows = sort_matches(self.count, [heap_runs(heaps, first) for first, heaps in chunks])
-        return write_matches([SortedPart.of(rows, 0, block.size)], view.order)
+    def __init__(self, translator: Translator, workspace: Workspace, lists: OrdinalLists) -> None:
+        self.translator, self.workspace, self.lists = translator, workspace, lists
+        self.budget: int | None = None
+        self._few: dict[int, few.FewMatchesCollector] = {}
+        self._expected = 0
 
-    def _begin_chunk(self, view: TranslatedBlock, span: Span, use_bitsets: bool = True) -> tuple[MatchContext, int]:
-        """Fill a chunk's masks; return its match context and the number of touched predicates."""
-        buffers, chunk = (
-            self._workspace.buffers(span.words),
-            self._workspace.begin(view.range_values, span, use_bitsets),
-        )
-        context = MatchContext(
-            span.first, chunk, self._rows, self.postings, self._scores, self._ordinal_lists, view.entries, buffers
-        )
-        return context, fill_chunk(context, span.stop - span.first, view.order.event, view.terms, use_bitsets)
-
-    def _all_of_chunk(self, view: TranslatedBlock, span: Span) -> list[Part]:
+    def find_all(self, translated: TranslatedBlock, order: Int64s, span: Span, few_matches: int) -> list[Part]:
         """Return all matches of a chunk."""
-        context, touched = self._begin_chunk(view, span)
-        events, buffer = span.stop - span.first, self._workspace.hit_buffer(span.words)
-        is_done, counts = self._find_hits(context, touched, True, buffer)
-        if is_done and self._few.accepts(span.words, counts):
-            parts: list[Part] = [self._few.collect(context, events, buffer, counts)]
+        first, stop, words = span
+        context, touched = self.workspace.begin(translated, order, span, self.lists)
+        buffer = self.workspace.hit_buffer(words)
+        is_done, counts = self._find_hits(words, context, touched, True, buffer)
+        if is_done and counts.all <= few_matches:
+            if words not in self._few:
+                self._few[words] = few.FewMatchesCollector(words)
+            parts: list[Part] = [SortedPart(first, self._few[words].collect(context, stop - first, buffer, counts))]
         else:
-            collector = Collector(context, events, buffer, self._expected)
+            collector = Collector(context, first, stop - first, buffer, self._expected)
             collector.add(counts, buffer)
             while not is_done:
                 buffer = collector.next_buffer()
-                is_done, counts = self._find_hits(context, touched, False, buffer)
+                is_done, counts = self._find_hits(words, context, touched, False, buffer)
                 collector.add(counts, buffer)
             # The next chunk probably has about as many hits; allocating for them up front avoids copying.
             self._expected = collector.needed + collector.needed // 8
             parts = collector.parts()
-        self._workspace.end(context.chunk, touched)
+        self.workspace.end(context, touched)
         return parts
 
+    def find_top_k(
+        self, translated: TranslatedBlock, order: Int64s, span: Span, top: Int32s, max_top: int, floor: Int64s | None
+    ) -> Part:
+        """Return the best ``top[e]`` matches of each event e of a chunk that score at least ``floor[e]``."""
+        events = order[span.first : span.stop]
+        min_scores = _NO_FLOOR[: len(events)] if floor is None else floor[events]
+        use_bitsets = floor is None or NO_MIN_SCORE in min_scores.tolist()
+        context, touched = self.workspace.begin(translated, order, span, self.lists, use_bitsets)
+        heaps = self.workspace.heaps(top, events, span.words, max_top)
+        top_k.find_top_k((0,) * span.words, context, min_scores, touched, heaps)
+        if self.budget is not None:
+            self._charge(int(heaps.size[: len(events)].sum()), context, touched)
+        self.workspace.end(context, touched)
+        if max_top <= MAX_HEAP_SIZE:
+            return SortedPart(span.first, collect_heaps(heaps))
+        return SortedPart(span.first, sort_matches(self.lists.subscriptions, [heap_runs(heaps)]).matches(len(events)))
+
     def _find_hits(
-        self, context: MatchContext, touched: int, is_first: bool, buffer: HitBuffer
+        self, words: int, context: MatchContext, touched: int, is_first: bool, buffer: HitBuffer
     ) -> tuple[bool, HitCounts]:
         """Fill ``buffer`` with the next hits of a chunk; return whether they are the last, and their counts."""
-        is_done, found = all_matches.find_hits((0,) * buffer.mask.shape[1], context, touched, is_first, buffer)
-        counts = HitCounts(*found)
-        self._charge_budget(counts.all, context, touched)
+        is_done, found = all_matches.find_hits((0,) * words, context, touched, is_first, buffer)
+        counts = HitCounts._make(found)
+        if self.budget is not None:
+            self._charge(counts.all, context, touched)
         return is_done, counts
 
-    def _top_k_of_chunk(self, view: TranslatedBlock, span: Span, top: Int32s, floor: Int64s | None) -> TopKHeaps:
-        """Return the best ``top[e]`` matches of each event e of a chunk that score at least ``floor[e]``."""
-        events = view.order.event[span.first : span.stop]
-        min_scores = _NO_FLOOR[: len(events)] if floor is None else floor[events]
-        context, touched = self._begin_chunk(view, span, floor is None or NO_MIN_SCORE in min_scores.tolist())
-        heaps = self._workspace.heaps(top[events])
-        top_k.find_top_k((0,) * span.words, context, min_scores, touched, heaps)
-        if self._budget is not None:
-            self._charge_budget(int(heaps.size.sum()), context, touched)
-        self._workspace.end(context.chunk, touched)
-        return heaps
-
-    def _charge_budget(self, matches: int, context: MatchContext, touched: int) -> None:
+    def _charge(self, matches: int, context: MatchContext, touched: int) -> None:
         """Count matches against the call's limit; if it is exceeded, end the chunk and raise `TooManyMatches`."""
-        if self._budget is not None:
-            self._budget -= matches
-            if self._budget < 0:
-                self._workspace.end(context.chunk, touched)
-                raise TooManyMatches
+        assert self.budget is not None
+        self.budget -= matches
+        if self.budget < 0:
+            self.workspace.end(context, touched)
+            raise TooManyMatches
 
 
 def _truncate(matches: Matches, top: Int32s) -> Matches:

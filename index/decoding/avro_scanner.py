@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from tocsin.index.columns.byte_access import copy_bytes, load_word, store_word, utf8_length
 from tocsin.index.decoding.avro_program import (
     ARRAY,
     BOOLEAN,
@@ -22,8 +23,6 @@ from tocsin.index.decoding.avro_program import (
     STRING,
     UNION,
 )
-from tocsin.index.decoding.byte_access import copy_bytes, load_word, store_word, utf8_length
-from tocsin.index.decoding.name_table import ABSENT, FULL
 from tocsin.index.decoding.scan_state import (
     DOT,
     IRREGULAR,
@@ -31,16 +30,14 @@ from tocsin.index.decoding.scan_state import (
     LENGTH,
     NAME,
     ORDINARY,
-    RAW,
     SCANNED,
     SERIAL,
-    SHARED_WEIGHT,
-    TEXT,
     TYPE,
-    VALUE,
-    VALUE_WEIGHT,
     add_entry,
+    add_node,
     begin_record,
+    begin_scan,
+    check_dots,
     classify_member,
     end_record,
     entry_count,
@@ -53,6 +50,9 @@ from tocsin.index.decoding.scan_state import (
     write_double,
     write_integer,
 )
+from tocsin.index.events import block_arrays as nodes
+from tocsin.index.events.encoding import RAW, SHARED_WEIGHT, TEXT, VALUE, VALUE_WEIGHT
+from tocsin.index.events.name_table import ABSENT, FULL
 from tocsin.index.jit.kernel import inlined, kernel
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT
 from tocsin.schemas.values import WEIGHT_LIMIT
@@ -64,23 +64,27 @@ _HIGH_BITS = np.uint64(0x8080808080808080)
 
 
 @kernel
-def scan_avro(program, is_generic, scan, data, starts, stops):  # type: ignore[no-untyped-def]
-    """Scan the records ``data[starts[i]:stops[i]]``. Return False if a buffer of ``scan`` is too small.
+def scan_avro(program, is_generic, scan, data, offsets, rows, prefix_bytes):  # type: ignore[no-untyped-def]
+    """Scan the given rows of a column, each from after its prefix. Return False if a buffer of ``scan`` is too small.
 
     With ``is_generic``, the schema is ``event.avsc``: the attributes are its first field, then come weights and top.
     """
+    if not begin_scan(scan, offsets, rows):
+        return False
     root = program.child_type[0] if is_generic else 0
-    for record in range(len(starts)):
-        size = stops[record] - starts[record]
-        first = begin_record(scan, data, starts[record], stops[record])
-        at = _read_fields(program, scan, root, size)
+    for record in range(len(rows)):
+        row, first, at = rows[record], entry_count(scan), np.int64(IRREGULAR)
+        size = offsets[row + 1] - offsets[row] - prefix_bytes
+        if 0 < size + prefix_bytes <= scan.max_bytes:
+            begin_record(scan, record, data, offsets[row] + prefix_bytes, size)
+            at = _read_fields(program, scan, root, size)
         if is_generic and at >= 0:
             at = _read_weights(program, scan, at, size)
             if at >= 0:
                 at = _read_top(scan, at, record)
         if at == FULL:
             return False
-        end_record(scan, record, first, SCANNED if at == size else IRREGULAR)
+        end_record(scan, record, row, first, SCANNED if at == size else IRREGULAR)
     return True
 
 
@@ -95,17 +99,23 @@ def _read_fields(program, scan, type_, size):  # type: ignore[no-untyped-def]
             at, type_ = _read_branch(program, text, at, size, type_)
             if at < 0:
                 return at
+        if scan.paths and not has_room(scan, depth + 3, 0):  # a node or value, the ends of arrays, and an UNKNOWN
+            return FULL
         kind = types[type_, KIND]
         if kind >= RECORD:
             if depth >= scan.max_depth:
                 return IRREGULAR
+            if depth:
+                add_node(scan, name, nodes.ARRAY if kind == ARRAY else nodes.OBJECT)
             depth += 1
             frames[depth, NAME], frames[depth, LENGTH], frames[depth, TYPE] = name, length, type_
             frames[depth, SERIAL] = next_serial(scan)
             frames[depth, LEFT] = types[type_, COUNT] if kind == RECORD else 0
         elif depth == 0:
             return IRREGULAR
-        elif kind != NULL:
+        elif kind == NULL:
+            add_node(scan, name, nodes.NULL)
+        else:
             converter = types[type_, CONVERTER]
             at, to = _read_scalar(program, scan, at, size, type_)
             if at < 0:
@@ -120,6 +130,8 @@ def _read_fields(program, scan, type_, size):  # type: ignore[no-untyped-def]
                 at, left = _read_block_count(text, at, size)
             if left or at < 0 or depth == 1:
                 break
+            if kind == ARRAY:
+                add_node(scan, frames[depth, NAME], nodes.END)
             depth -= 1
         if left == 0 or at < 0:
             return at if values <= scan.max_values else IRREGULAR
@@ -144,6 +156,8 @@ def _read_fields(program, scan, type_, size):  # type: ignore[no-untyped-def]
             length = copy_bytes(text, start, count, path, length + 1)
         if depth == 1 and classify_member(path, length) != ORDINARY:
             return IRREGULAR
+        if scan.paths and name != ABSENT:
+            check_dots(scan, frames[depth, LENGTH] + 1, length)
         name = name if name == ABSENT else find_member(scan, scan.seen, length, frames[depth, SERIAL])
         if name < ABSENT:
             return name

@@ -3,22 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property, partial
 
 import numpy as np
+import numpy.typing as npt
 from numba import config
 
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
-from tocsin.index.decoding.byte_access import PADDING
-from tocsin.index.decoding.entries import Columns, Entries
-from tocsin.index.decoding.projection import Projection
-from tocsin.index.decoding.scan_state import UNSCANNED, VALUE, WIDENED
+from tocsin.index.decoding.entries import Entries
+from tocsin.index.decoding.scan_buffers import ScanBuffers, ScanSettings
+from tocsin.index.decoding.scan_state import IRREGULARS, UNSCANNED, WIDENED
 from tocsin.index.decoding.scanners import JSON_SCANNER, Scanner
-from tocsin.index.events.event_block import NO_TIME, TIME_ATTRIBUTE, EventBlock
-from tocsin.index.events.lazy import LazySequence
+from tocsin.index.events.encoding import encode_block
+from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
+from tocsin.index.events.lazy import LazySequence, take_items
+from tocsin.index.events.projection import EVERYTHING, Projection
 from tocsin.schemas.codecs.json_event import parse_document
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Document, Event
 from tocsin.schemas.values import Value
+
+Attributes = Mapping[str, tuple[Value, ...]]
+DocumentOf = Callable[[int, Document], Document]
 
 
 class BlockBuilder:
@@ -29,11 +35,16 @@ class BlockBuilder:
     values
         The records' values.
     projection
-        The attributes to keep. It has no effect on which records are valid.
+        What to keep. It has no effect on which records are valid.
     limits
         The size limits of events.
     is_hidden
         Tells which fields of a scanned record to leave out even though they are in the projection.
+
+    Attributes
+    ----------
+    is_regular
+        Whether one scan has accepted every record and has all of its values. Its entries are then encoded in place.
     """
 
     def __init__(
@@ -44,40 +55,35 @@ class BlockBuilder:
         is_hidden: Callable[[str], bool] | None = None,
     ) -> None:
         self._values, self._projection, self._limits, self._is_hidden = values, projection, limits, is_hidden
-        self._parts: list[Entries] = []
-        self._top = np.zeros(len(values), np.int32)
-        self._is_plain_json = np.zeros(len(values), np.bool_)
-        self.is_scanned = np.zeros(len(values), np.bool_)
-        """Whether a scanner has accepted each record. The others have to go through the reference decoder."""
+        self._scans: list[tuple[Scanner, Int64s, int]] = []
+        self._buffers: list[ScanBuffers] = []
+        self._added: list[tuple[Int64s, Sequence[Attributes]]] = []
+        self._is_widened: set[int] = set()
+        self.is_regular = False
 
     def scan(self, scanner: Scanner, rows: Int64s, prefix_bytes: int = 0) -> None:
         """Scan the records at ``rows``, which ascend, from after a prefix that all of them have."""
-        offsets = self._values.offsets.astype(np.int64, copy=False)
-        sizes = offsets[rows + 1] - offsets[rows]
-        rows = rows[(sizes > 0) & (sizes <= self._limits.record_bytes)]
-        if not len(rows) or config.DISABLE_JIT:  # type: ignore[attr-defined]
-            return
-        starts, stops = offsets[rows] + prefix_bytes, offsets[rows + 1]
-        scan = scanner.scan(self._values.data, starts, stops, self._projection.table, self._limits)
-        self.is_scanned[rows] = is_scanned = scan.status != UNSCANNED
-        self._is_plain_json[rows] = is_scanned & (scan.status != WIDENED) & (scanner is JSON_SCANNER)
-        self._top[rows] = scan.top
-        count = scan.entries
-        name, role = scan.name[:count], scan.role[:count]
-        ids = np.flatnonzero(np.bincount(name[role >= VALUE]))
-        place = np.full(len(scan.seen) + 1, -1, np.int32)
-        place[ids] = np.arange(len(ids))
-        row = rows.astype(np.int32)[scan.record[:count]]
-        columns = Columns(
-            row, place[name], role, scan.weight[:count], scan.offsets[:count], scan.offsets[1 : count + 1]
-        )
-        entries = Entries(columns, scan.names.names(ids), scan.keys[: scan.offsets[count] + PADDING])
-        entries = entries.select(self._is_wanted)
-        self._parts += entries.convert(scanner.converters)
+        if len(rows) and not config.DISABLE_JIT:  # type: ignore[attr-defined]
+            settings = ScanSettings(self._limits, scanner.max_depth, self._is_hidden)
+            buffers = scanner.scan(self._values, rows, prefix_bytes, self._projection, settings)
+            self._scans.append((scanner, rows, prefix_bytes))
+            self._buffers.append(buffers)
+            self.is_regular = len(rows) == len(self._values) and not buffers.scan.counters.item(IRREGULARS)
 
-    def add_attributes(self, rows: Int64s, attributes: Sequence[Mapping[str, tuple[Value, ...]]]) -> None:
+    @cached_property
+    def is_scanned(self) -> npt.NDArray[np.bool_]:
+        """Whether a scanner has accepted each record. The others have to go through the reference decoder."""
+        if self.is_regular:
+            return np.ones(len(self._values), np.bool_)
+        is_scanned = np.zeros(len(self._values), np.bool_)
+        for (_, rows, _), buffers in zip(self._scans, self._buffers, strict=True):
+            is_scanned[rows] = buffers.scan.status[: len(rows)] != UNSCANNED
+        return is_scanned
+
+    def add_attributes(self, rows: Int64s, attributes: Sequence[Attributes]) -> None:
         """Give the scanned records at ``rows`` more attributes."""
-        self._add(rows, [Event(self._project(given)) for given in attributes])
+        self._added.append((rows, attributes))
+        self.is_regular = False
 
     def build(
         self,
@@ -85,9 +91,9 @@ class BlockBuilder:
         events: Sequence[Event],
         time: Int64s,
         default_top: int = 0,
-        document: Callable[[int, Document], Document] = lambda _, document: document,
+        document: DocumentOf | None = None,
     ) -> EventBlock:
-        """Return the block of the valid records.
+        """Return the block of the valid records. Call this once.
 
         Parameters
         ----------
@@ -100,36 +106,80 @@ class BlockBuilder:
         document
             Takes the index of an event and its parsed JSON, and returns the event's document.
         """
-        others = np.flatnonzero(~self.is_scanned[rows])
-        if len(others) == len(rows):
-            return EventBlock.from_events(list(events), default_top)
-        if len(others):
+        projection = self._projection
+        try:
+            if self.is_regular:
+                entries, top = self._buffers[0].entries, self._buffers[0].scan.top
+            elif self.is_scanned.any():
+                top = np.zeros(len(rows), np.int32)
+                entries = Entries.merge(self._gather(rows, events, top)).to_arrays(
+                    rows, TIME_ATTRIBUTE in projection, bool(projection.scanned_paths)
+                )
+            else:
+                return EventBlock.from_events(list(events), default_top)
+            return encode_block(
+                entries,
+                top,
+                default_top,
+                time,
+                events=events,
+                sources=LazySequence(len(rows), partial(self._read_document, rows, events, document)),
+                is_projected=not projection.is_complete,
+                prefixes=projection.prefixes,
+                paths=projection.scanned_paths,
+                rescan=partial(self._rescan, rows, events, time, default_top, document),
+            )
+        finally:
+            while self._buffers:
+                self._buffers.pop().release()
+
+    def _gather(self, rows: Int64s, events: Sequence[Event], top: npt.NDArray[np.int32]) -> list[Entries]:
+        """Return the entries from all sources, and fill in the ``top`` of the events."""
+        parts = []
+        for (scanner, scanned, _), buffers in zip(self._scans, self._buffers, strict=True):
+            status = buffers.scan.status[: len(scanned)]
+            accepted = np.flatnonzero(status != UNSCANNED)
+            top[rows.searchsorted(scanned[accepted])] = buffers.scan.top[accepted]
+            self._is_widened.update(scanned[status == WIDENED].tolist())
+            parts.append(Entries.of_scan(buffers).convert(scanner.converters))
+        for given, attributes in self._added:
+            parts.append(Entries.of_events(given, [Event(self._project(one)) for one in attributes]))
+        if len(others := np.flatnonzero(~self.is_scanned[rows])):
             decoded = [events[index] for index in others.tolist()]
-            self._top[rows[others]] = [event.top or 0 for event in decoded]
-            self._add(rows[others], [Event(self._project(event.attributes), event.weights) for event in decoded])
-        if TIME_ATTRIBUTE in self._projection and len(timed := np.flatnonzero(time != NO_TIME)):
-            self._parts.append(Entries.of_integers(rows[timed], TIME_ATTRIBUTE, time[timed]))
-        values, is_plain_json, top = self._values, self._is_plain_json, self._top[rows]
-        top[top == 0] = default_top
+            top[others] = [event.top or 0 for event in decoded]
+            projected = [Event(self._project(event.attributes), event.weights) for event in decoded]
+            parts += Entries.of_events(rows[others], projected), Entries.of_unknown_structure(rows[others])
+        return parts
 
-        def source(index: int) -> Document:
-            row = rows[index]
-            return document(index, parse_document(values[row])) if is_plain_json[row] else events[index].document()
+    def _read_document(
+        self, rows: Int64s, events: Sequence[Event], document: DocumentOf | None, index: int
+    ) -> Document:
+        row = int(rows[index])
+        is_scanned = self.is_regular or self.is_scanned[row]
+        if not is_scanned or row in self._is_widened or self._scans[0][0] is not JSON_SCANNER:
+            return events[index].document()
+        parsed = parse_document(self._values[row])
+        return parsed if document is None else document(index, parsed)
 
-        return Entries.merge(self._parts).encode(
-            rows,
-            top,
-            time,
-            events=events,
-            sources=LazySequence(len(rows), source),
-            is_projected=not self._projection.is_complete,
-        )
+    def _rescan(
+        self,
+        rows: Int64s,
+        events: Sequence[Event],
+        time: Int64s,
+        default_top: int,
+        document: DocumentOf | None,
+        chosen: Int64s,
+    ) -> EventBlock:
+        """Return the block of the events at ``chosen``, with all of their attributes."""
+        rows = rows[chosen]
+        builder = BlockBuilder(self._values.take(rows), EVERYTHING, self._limits, self._is_hidden)
+        for scanner, scanned, prefix_bytes in self._scans:
+            builder.scan(scanner, np.flatnonzero(np.isin(rows, scanned)), prefix_bytes)
+        for given, attributes in self._added:
+            own = np.flatnonzero(np.isin(rows, given) & builder.is_scanned)
+            builder.add_attributes(own, take_items(attributes, given.searchsorted(rows[own])))
+        renumbered = None if document is None else lambda index, parsed: document(int(chosen[index]), parsed)
+        return builder.build(np.arange(len(rows)), take_items(events, chosen), time[chosen], default_top, renumbered)
 
-    def _is_wanted(self, name: str) -> bool:
-        return name in self._projection and not (self._is_hidden and self._is_hidden(name))
-
-    def _project(self, attributes: Mapping[str, tuple[Value, ...]]) -> dict[str, tuple[Value, ...]]:
+    def _project(self, attributes: Attributes) -> dict[str, tuple[Value, ...]]:
         return {name: values for name, values in attributes.items() if name in self._projection}
-
-    def _add(self, rows: Int64s, events: Sequence[Event]) -> None:
-        self._parts.append(Entries.of_block(rows, EventBlock.from_events(events)))

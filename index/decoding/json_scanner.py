@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import sys
 
-from tocsin.index.decoding.byte_access import copy_bytes, load_bytes, load_word, word_of
+import numpy as np
+
+from tocsin.index.columns.byte_access import copy_bytes, load_bytes, load_word, word_of
 from tocsin.index.decoding.json_tokens import (
     EXTREME,
     LONG_WHOLE,
@@ -18,25 +20,22 @@ from tocsin.index.decoding.json_tokens import (
     read_string,
     skip_space,
 )
-from tocsin.index.decoding.name_table import ABSENT, FULL
 from tocsin.index.decoding.scan_state import (
     DOT,
     IRREGULAR,
     LENGTH,
     NAME,
     ORDINARY,
-    RAW,
     SCANNED,
     SERIAL,
-    SHARED_WEIGHT,
-    TEXT,
     TOP,
-    VALUE,
-    VALUE_WEIGHT,
     WEIGHTS,
     WIDENED,
     add_entry,
+    add_node,
     begin_record,
+    begin_scan,
+    check_dots,
     classify_member,
     end_record,
     entry_count,
@@ -49,6 +48,9 @@ from tocsin.index.decoding.scan_state import (
     write_double,
     write_integer,
 )
+from tocsin.index.events.block_arrays import ARRAY, END, NULL, OBJECT
+from tocsin.index.events.encoding import RAW, SHARED_WEIGHT, TEXT, VALUE, VALUE_WEIGHT
+from tocsin.index.events.name_table import ABSENT, FULL
 from tocsin.index.jit.kernel import inlined, kernel
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT
 from tocsin.schemas.codecs.registry.framing import PREFIX_BYTES
@@ -63,17 +65,21 @@ _LARGEST = sys.float_info.max
 
 
 @kernel
-def scan_json(scan, data, starts, stops):  # type: ignore[no-untyped-def]
-    """Scan the records ``data[starts[i]:stops[i]]``. Return False if a buffer of ``scan`` is too small."""
-    for record in range(len(starts)):
-        size = stops[record] - starts[record]
-        if not has_room(scan, size // 2, KEY_BYTES_PER_BYTE * size):
-            return False
-        first = begin_record(scan, data, starts[record], stops[record])
-        status = _scan_record(scan, record, size)
+def scan_json(scan, data, offsets, rows, prefix_bytes):  # type: ignore[no-untyped-def]
+    """Scan the given rows of a column, each from after its prefix. Return False if a buffer is too small."""
+    if not begin_scan(scan, offsets, rows):
+        return False
+    for record in range(len(rows)):
+        row, first, status = rows[record], entry_count(scan), np.int64(IRREGULAR)
+        size = offsets[row + 1] - offsets[row] - prefix_bytes
+        if 0 < size <= scan.max_bytes - prefix_bytes:
+            if not has_room(scan, size, KEY_BYTES_PER_BYTE * size):
+                return False
+            begin_record(scan, record, data, offsets[row] + prefix_bytes, size)
+            status = _scan_record(scan, record, size)
         if status == FULL:
             return False
-        end_record(scan, record, first, status)
+        end_record(scan, record, row, first, status)
     return True
 
 
@@ -91,6 +97,8 @@ def _scan_record(scan, record, size):  # type: ignore[no-untyped-def]
         if is_first:
             if depth >= scan.max_depth:
                 return IRREGULAR
+            if depth:
+                add_node(scan, name, OBJECT if text[at] == _BEGIN_OBJECT else ARRAY)
             depth += 1
             frames[depth, NAME], frames[depth, LENGTH] = name, length
             frames[depth, SERIAL] = next_serial(scan) if text[at] == _BEGIN_OBJECT else 0
@@ -105,6 +113,8 @@ def _scan_record(scan, record, size):  # type: ignore[no-untyped-def]
         while True:  # until ``at`` is at the next value
             at, serial = skip_space(text, at), frames[depth, SERIAL]
             if text[at] == (_END_OBJECT if serial else _END_ARRAY):
+                if not serial:
+                    add_node(scan, frames[depth, NAME], END)
                 at, depth, is_first = at + 1, depth - 1, False
                 if depth == 0:
                     return status if skip_space(text, at) == size and values <= scan.max_values else IRREGULAR
@@ -123,6 +133,8 @@ def _scan_record(scan, record, size):  # type: ignore[no-untyped-def]
                 return IRREGULAR
             kind = classify_member(path, length) if depth == 1 else ORDINARY
             if kind == ORDINARY:
+                if scan.paths and name != ABSENT:
+                    check_dots(scan, frames[depth, LENGTH] + 1, length)
                 name = name if name == ABSENT else find_member(scan, scan.seen, length, serial)
                 if name < ABSENT:
                     return name
@@ -157,6 +169,7 @@ def _read_scalar(scan, at, name):  # type: ignore[no-untyped-def]
         keys[to] = TEXT
         stop, to = read_string(scan, at + 1, keys, to + 1)
     elif load_bytes(text, at, 4) == _NULL:
+        add_node(scan, name, NULL)
         return at + 4, False
     elif load_bytes(text, at, 4) == _TRUE:
         stop, to = at + 4, write_boolean(keys, to, True)
@@ -181,6 +194,7 @@ def _read_scalar(scan, at, name):  # type: ignore[no-untyped-def]
 def _read_non_finite(scan, at, name):  # type: ignore[no-untyped-def]
     """Read NaN or an infinity as `tocsin.schemas.codecs.json_repair` does. Return its end, or `IRREGULAR`."""
     if load_bytes(scan.text, at, 3) == _NAN:
+        add_node(scan, name, NULL)
         return at + 3
     first = at + 1 if scan.text[at] == MINUS else at
     if load_word(scan.text, first) != _INFINITY:

@@ -7,7 +7,7 @@ from fractions import Fraction
 import numpy as np
 from numba.cpython.unsafe.numbers import leading_zeros
 
-from tocsin.index.decoding.byte_access import CHUNK, copy_chunk, multiply_high, utf8_length
+from tocsin.index.columns.byte_access import CHUNK, copy_chunk, multiply_high, utf8_length
 from tocsin.index.decoding.scan_state import DOT, IRREGULAR
 from tocsin.index.jit.kernel import inlined, kernel
 

@@ -1,7 +1,8 @@
 """The buffers of a scan, and the kernels that the JSON and Avro scanners share.
 
-A scanner validates a record and appends an *entry* for each value of a field in its name table. It never rejects a
-record. If it cannot vouch for one, it reports `IRREGULAR`, and the reference decoder decides.
+A scanner validates a record and appends an *entry* for each value of a field in its name table, and for each null,
+object and array at a projected path (see `tocsin.index.events.encoding`). It never rejects a record.
+If it cannot vouch for one, it reports `IRREGULAR`, and the reference decoder decides.
 """
 
 from __future__ import annotations
@@ -11,9 +12,7 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.columns.byte_rows import Int64s, UInt8s
-from tocsin.index.columns.terms import Int32s
-from tocsin.index.decoding.byte_access import (
+from tocsin.index.columns.byte_access import (
     PADDING,
     load_bytes,
     load_word,
@@ -21,7 +20,11 @@ from tocsin.index.decoding.byte_access import (
     store_word,
     word_of,
 )
-from tocsin.index.decoding.name_table import FULL, NameTable, find_name
+from tocsin.index.columns.byte_rows import Int64s, UInt8s
+from tocsin.index.columns.terms import Int32s
+from tocsin.index.events.block_arrays import UNKNOWN
+from tocsin.index.events.encoding import BOOLEAN, DOUBLE, INTEGER, RAW
+from tocsin.index.events.name_table import ABSENT, FULL, NameTable, find_name
 from tocsin.index.jit.kernel import bundle, inlined, kernel
 
 IRREGULAR = FULL - 1
@@ -29,15 +32,6 @@ IRREGULAR = FULL - 1
 
 UNSCANNED, SCANNED, WIDENED = range(3)
 """The status of a record. `WIDENED` is `SCANNED` for a JSON record that has an integer beyond 64 bits."""
-
-SHARED_WEIGHT, VALUE_WEIGHT, VALUE, RAW = range(-2, 2)
-"""The role of an entry: a weight for all values of its attribute, a weight for the value in its key, or a value.
-
-The key of an entry with the role ``RAW + i`` is not a value yet, but the input of the scanner's i-th converter.
-"""
-
-TEXT, BOOLEAN, INTEGER, DOUBLE = b"sbif"
-"""The first byte of a key; see `tocsin.index.columns.terms.value_bytes`."""
 
 NAME, LENGTH, SERIAL, TYPE, LEFT = FRAME = range(5)
 """The columns of `Scan.frames`: a container's name id, the length of its path, and its serial number (0 for an array).
@@ -51,7 +45,10 @@ ORDINARY, WEIGHTS, TOP, RESERVED = range(4)
 MAX_COMPARED_WEIGHTS = 256
 """`repeats_key` takes quadratic time, so it gives up beyond this many entries."""
 
-_ENTRIES, _OBJECTS = range(2)
+_ENTRIES, _OBJECTS, IRREGULARS = range(3)
+"""The indices of `Scan.counters`."""
+
+_ONES, _DOTS, _HIGH_BITS = (word_of(byte * 8) for byte in (b"\1", b".", b"\x80"))
 _WEIGHTS_WORD, _TOP_WORD = word_of(b"$weights"), word_of(b"$top")
 _DOLLAR, DOT = b"$."
 
@@ -64,6 +61,10 @@ class Scan(NamedTuple):
     ----------
     max_depth, max_name_bytes, max_values
         A record within these bounds cannot exceed the limits on depth, name length and values per attribute.
+    max_bytes
+        The limit on a record's size.
+    paths
+        The names with lower ids are the paths whose structure is needed.
     text
         The current record, followed by zeros. A zero ends every token, so most loops need no bounds check.
     path
@@ -73,9 +74,9 @@ class Scan(NamedTuple):
     seen, weighted
         int64 [names], the serial number of the last object that had a field, or a weight, of each name.
     counters
-        int64 [2], the number of entries and of objects so far.
+        int64 [3]: the number of entries, of objects so far, and of records that are unscanned or need conversions.
     record, name, role, weight
-        The columns of the entries.
+        The columns of the entries. ``record`` is a row of the scanned column.
     keys, offsets
         The key of entry ``i`` is ``keys[offsets[i]:offsets[i + 1]]``.
     status, top
@@ -85,6 +86,8 @@ class Scan(NamedTuple):
     max_depth: int
     max_name_bytes: int
     max_values: int
+    max_bytes: int
+    paths: int
     text: UInt8s
     path: UInt8s
     frames: Int64s
@@ -101,31 +104,38 @@ class Scan(NamedTuple):
     status: Int32s
     top: Int32s
 
-    @property
-    def entries(self) -> int:
-        """The number of entries so far."""
-        return int(self.counters[_ENTRIES])
+
+@inlined
+def begin_scan(scan, offsets, rows):  # type: ignore[no-untyped-def]
+    """Discard the entries of the last scan. Return whether there is space for the records that are within limits."""
+    scan.counters[_ENTRIES] = scan.counters[IRREGULARS] = 0
+    fits = len(rows) <= len(scan.status)
+    for row in rows:
+        fits &= not len(scan.text) - PADDING < offsets[row + 1] - offsets[row] <= scan.max_bytes
+    return fits
 
 
 @inlined
-def begin_record(scan, data, start, stop):  # type: ignore[no-untyped-def]
-    """Copy ``data[start:stop]`` to ``scan.text``, and return the index of the record's first entry."""
+def begin_record(scan, record, data, start, size):  # type: ignore[no-untyped-def]
+    """Copy ``size`` bytes of ``data`` to ``scan.text``."""
     text = scan.text
-    for i in range(stop - start):
+    for i in range(size):
         text[i] = data[start + i]
     for i in range(PADDING):
-        text[stop - start + i] = 0
-    return entry_count(scan)
+        text[size + i] = 0
+    scan.top[record] = 0
 
 
 @inlined
-def end_record(scan, record, first, status):  # type: ignore[no-untyped-def]
+def end_record(scan, record, row, first, status):  # type: ignore[no-untyped-def]
     """Keep the entries from ``first`` on, or discard them if ``status`` is negative."""
     if status < 0:
         scan.counters[_ENTRIES] = first
-    scan.status[record] = max(status, UNSCANNED)
+    scan.status[record], is_irregular = max(status, UNSCANNED), status != SCANNED
     for entry in range(first, entry_count(scan)):
-        scan.record[entry] = record
+        scan.record[entry] = row
+        is_irregular |= scan.role[entry] >= RAW
+    scan.counters[IRREGULARS] += is_irregular
 
 
 @inlined
@@ -160,6 +170,35 @@ def add_entry(scan, name, role, weight, key_stop):  # type: ignore[no-untyped-de
     scan.name[entry], scan.role[entry], scan.weight[entry] = name, role, weight
     scan.offsets[entry + 1] = key_stop
     scan.counters[_ENTRIES] = entry + 1
+
+
+@inlined
+def add_node(scan, name, kind):  # type: ignore[no-untyped-def]
+    """Append a node, if the structure at this name is needed."""
+    if 0 <= name < scan.paths:
+        add_entry(scan, name, kind, 1.0, key_start(scan))
+
+
+@inlined
+def check_dots(scan, start, length):  # type: ignore[no-untyped-def]
+    """Append an `UNKNOWN` node if the field name ``scan.path[start:length]`` has a dot that ends a projected path.
+
+    Such a name implies an object, which has no node.
+    """
+    dots = np.uint64(0)
+    for at in range(start, length, 8):
+        word = load_bytes(scan.path, at, min(length - at, 8)) ^ _DOTS
+        dots |= (word - _ONES) & ~word & _HIGH_BITS
+    if dots and _implies_path(scan, start, length):
+        add_entry(scan, ABSENT, UNKNOWN, 1.0, key_start(scan))
+
+
+@kernel
+def _implies_path(scan, start, length):  # type: ignore[no-untyped-def]
+    found = False
+    for at in range(start, length):
+        found |= scan.path[at] == DOT and 0 <= find_name(scan.names, scan.path, 0, at) < scan.paths
+    return found
 
 
 @inlined

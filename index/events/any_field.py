@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
-
 import numpy as np
 
 from tocsin.index.columns.slices import slice_indices, starts_of
@@ -54,12 +52,13 @@ def _extended(block: EventBlock, prefixes: frozenset[str]) -> EventBlock | None:
     attributes = np.array(term_attribute, np.int32)
     order = np.lexsort((-weight, terms, attributes[terms], event))
     order = order[(np.diff(event[order], prepend=-1) != 0) | (np.diff(terms[order], prepend=-1) != 0)]
-    return dataclasses.replace(
-        block,
+    return EventBlock(
         attributes=[*block.attributes, *map(fields_name, added)],
         values=values,
         term_attribute=attributes,
         offsets=np.searchsorted(event[order], np.arange(block.size + 1)),
         term=terms[order],
         weight=weight[order],
+        top=block.top,
+        time=block.time,
     )

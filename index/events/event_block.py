@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.index.columns.byte_access import PADDING
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.numbers import NumberPairs
 from tocsin.index.columns.slices import slice_indices, starts_of
 from tocsin.index.columns.value_rows import value_rows
+from tocsin.index.events.block_arrays import NO_NODES, BlockArrays, Nodes
 from tocsin.index.events.lazy import KeyValues, take_items
 from tocsin.index.jit.kernel import kernel
 from tocsin.schemas.records import Document, Event
@@ -31,6 +33,8 @@ TIME_ATTRIBUTE = "\0time"
 
 It cannot clash with an event's own attributes, because the codecs reject names that begin with NUL.
 """
+
+_PADDING = np.zeros(PADDING, np.uint8)
 
 
 @dataclass(frozen=True, eq=False)
@@ -62,8 +66,12 @@ class EventBlock:
         The events themselves, with all of their attributes. The sequence may decode each event on demand.
     sources
         The `documents`, if there is a cheaper way to get them than through ``events``.
-    is_projected
-        Whether the columns omit the attributes that no subscription reads.
+    is_projected, prefixes
+        Whether the columns omit attributes, and if so the paths below which they omit none.
+    rescan
+        Takes rows and returns their block with all attributes, if there is a cheaper way than through ``events``.
+    paths, nodes
+        The paths at which the structure of the records is known, and that structure.
     """
 
     attributes: list[str]
@@ -77,11 +85,30 @@ class EventBlock:
     events: Sequence[Event] = field(default=(), kw_only=True, repr=False)
     sources: Sequence[Document] = field(default=(), kw_only=True, repr=False)
     is_projected: bool = field(default=False, kw_only=True)
+    prefixes: frozenset[str] = field(default=frozenset(), kw_only=True, repr=False)
+    rescan: Callable[[npt.NDArray[np.int64]], EventBlock] | None = field(default=None, kw_only=True, repr=False)
+    paths: frozenset[str] = field(default=frozenset(), kw_only=True, repr=False)
+    nodes: Nodes = field(default=NO_NODES, kw_only=True, repr=False)
 
-    @property
+    @cached_property
     def size(self) -> int:
         """The number of events."""
         return len(self.top)
+
+    @cached_property
+    def top_range(self) -> tuple[int, int]:
+        """The lowest and the highest ``top``."""
+        return (int(self.top.min()), int(self.top.max())) if self.size else (0, 0)
+
+    @cached_property
+    def arrays(self) -> BlockArrays:
+        """The columns, for kernels."""
+        return BlockArrays(
+            np.array((self.size, len(self.attributes), len(self.term_attribute)), np.int64),
+            *(np.append(self.names.data, _PADDING), self.names.offsets.astype(np.int64), self.term_attribute),
+            *(np.append(self.keys.data, _PADDING), self.keys.offsets.astype(np.int64)),
+            *(self.offsets, self.term, self.weight, self.top, self.nodes),  # type: ignore[arg-type]
+        )
 
     @classmethod
     def from_events(cls, events: Sequence[Event], default_top: int = 0) -> EventBlock:
@@ -107,7 +134,7 @@ class EventBlock:
         """Return a block of the events at ``rows``, in that order; attributes and terms are shared."""
         lengths = np.diff(self.offsets)[rows]
         offsets = starts_of(lengths, len(rows))
-        entries = slice_indices(self.offsets[rows], lengths)
+        entries, rescan = slice_indices(self.offsets[rows], lengths), self.rescan
         taken = EventBlock(
             self.attributes,
             self.values,
@@ -120,6 +147,10 @@ class EventBlock:
             events=take_items(self.events, rows),
             sources=take_items(self.sources, rows),
             is_projected=self.is_projected,
+            prefixes=self.prefixes,
+            rescan=None if rescan is None else lambda chosen: rescan(rows[chosen]),
+            paths=self.paths,
+            nodes=self.nodes.take(rows),
         )
         for name in ("attribute_place", "terms", "names", "keys", "numbers", "is_text"):
             if name in self.__dict__:
@@ -128,11 +159,28 @@ class EventBlock:
 
     def part(self, start: int, stop: int) -> EventBlock:
         """Return the events ``start`` to ``stop`` with only their own terms, because much work is done per term."""
-        taken = self.take(np.arange(start, stop))
+        return self._compact(np.arange(start, stop))
+
+    def select(self, rows: npt.NDArray[np.int64], prefixes: frozenset[str] = frozenset()) -> EventBlock:
+        """Return the events at ascending ``rows`` like `part`, with all of their attributes below the ``prefixes``."""
+        if self.is_projected and not prefixes <= self.prefixes:
+            if self.rescan is not None:
+                return self.rescan(rows)
+            return EventBlock.from_events(take_items(self.events, rows))
+        return self if len(rows) == self.size else self._compact(rows)
+
+    def _compact(self, rows: npt.NDArray[np.int64]) -> EventBlock:
+        taken = self.take(rows)
         terms, term = np.unique(taken.term, return_inverse=True)
-        keys = self.keys.take(terms)
+        keys, node_term = self.keys.take(terms), taken.nodes.term
+        if len(node_term):
+            node_term = np.where(node_term < 0, node_term, terms.searchsorted(node_term)).astype(np.int32)
         part = replace(
-            taken, values=KeyValues(keys), term_attribute=self.term_attribute[terms], term=term.astype(np.int32)
+            taken,
+            values=KeyValues(keys),
+            term_attribute=self.term_attribute[terms],
+            term=term.astype(np.int32),
+            nodes=taken.nodes._replace(term=node_term),
         )
         numbers = NumberPairs(self.numbers.double[terms], self.numbers.remainder[terms])
         vars(part).update(keys=keys, numbers=numbers, is_text=self.is_text[terms])
@@ -152,6 +200,11 @@ class EventBlock:
     def extensions(self) -> dict[tuple[Family, ...], EventBlock]:
         """Cache of the extended blocks that `tocsin.index.events.derived_block` has computed for this block."""
         return {}
+
+    @cached_property
+    def used_families(self) -> list[tuple[Family, ...]]:
+        """The derived attributes of segments that matched this block without extending it, for event statistics."""
+        return []
 
     @cached_property
     def field_blocks(self) -> dict[frozenset[str], EventBlock | None]:

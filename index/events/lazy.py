@@ -21,7 +21,7 @@ class LazySequence(Sequence[Item]):
     """A sequence that calls ``make`` with an index when that item is first read, unless it is among the ``known``."""
 
     def __init__(self, length: int, make: Callable[[int], Item], known: Mapping[int, Item] | None = None) -> None:
-        self._indices, self._make, self._known = range(length), make, dict(known or {})
+        self._indices, self._make, self._known = range(length), make, dict(known) if known else {}
 
     def __len__(self) -> int:
         return len(self._indices)

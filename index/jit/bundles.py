@@ -64,6 +64,8 @@ class Prepared(np.ndarray[Any, Any]):
     numba_type: Bundle
     numpy_type: np.dtype[np.void]
 
+    __numba_array_subtype_dispatch__ = True  # the dispatcher looks for this on each call, and a miss is slow
+
     def __reduce_ex__(self, _protocol: object) -> NoReturn:
         raise TypeError("a prepared bundle holds addresses, so it cannot be copied or sent to another process")
 

@@ -9,6 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.columns.slices import slice_indices
+from tocsin.index.events.derived_block import extend_block
 from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
 from tocsin.index.observed.histogram import Histogram
 from tocsin.index.observed.statistics import (
@@ -78,9 +79,11 @@ class StatisticsCollector:
         else:
             self._count(block, events, set(block.attributes) - {TIME_ATTRIBUTE})
         derived: set[str] = set()
-        for families, extension in block.extensions.items():
+        used = dict.fromkeys([*block.extensions, *block.used_families])
+        sample = block.select(events) if used else block
+        for families in used:
             names = {name for family in families for name in family.names}
-            self._count(extension, events, names - derived)
+            self._count(extend_block(sample, families), np.arange(len(events)), names - derived)
             derived.update(names)
         if sum(len(counts.values) for counts in self._counts.values()) > MAX_BUFFERED_VALUES:
             self._drop_rare_values()

@@ -32,6 +32,8 @@ def match_in_slices(
     TooManyMatches
         The block has more than one event and more than ``most`` matches.
     """
+    if block.size == 1:
+        return match(block, most)
     parts: list[MergedMatches] = []
     start, size = 0, block.size
     while start < block.size or not parts:

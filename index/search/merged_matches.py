@@ -10,7 +10,8 @@ import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows, Int64s, compare
 from tocsin.index.contract.matches import Matches
-from tocsin.index.jit.kernel import kernel
+from tocsin.index.jit.kernel import inlined, kernel
+from tocsin.index.search.segment_columns import SegmentColumns, find_row, view_bytes
 
 _NO_INT32 = np.zeros(0, np.int32)
 _NO_INT64 = np.zeros(0, np.int64)
@@ -56,7 +57,12 @@ class MergedMatches(NamedTuple):
         )
 
 
-def merge_matches(top: npt.NDArray[np.int32], matches: Sequence[Matches], ids: Sequence[ByteRows]) -> MergedMatches:
+_NO_MATCHES = MergedMatches(_NO_INT32, _NO_INT32, _NO_INT32, _NO_INT64, _NO_INT32)
+
+
+def merge_matches(
+    top: npt.NDArray[np.int32], matches: Sequence[Matches], ids: Sequence[ByteRows] | SegmentColumns
+) -> MergedMatches:
     """Merge the matches of several segments and keep the top k of each event.
 
     Parameters
@@ -68,16 +74,19 @@ def merge_matches(top: npt.NDArray[np.int32], matches: Sequence[Matches], ids: S
     ids
         Each segment's id column.
     """
-    event = np.concatenate([_NO_INT32, *(m.event for m in matches)])
-    segment = np.repeat(np.arange(len(matches), dtype=np.int32), np.array([len(m) for m in matches], np.int64))
-    subscription = np.concatenate([_NO_INT32, *(m.subscription for m in matches)])
-    score = np.concatenate([_NO_INT64, *(m.score for m in matches)])
-    non_empty = [k for k, m in enumerate(matches) if len(m)]
-    if len(non_empty) > 1:
-        names = ByteRows.concatenate([ids[k].take(matches[k].subscription) for k in non_empty])
-        order = merged_order(_starts([matches[k] for k in non_empty]), score, names, top)
-        event, segment, subscription, score = event[order], segment[order], subscription[order], score[order]
-    return MergedMatches(event, segment, subscription, score, _ranks(event, len(top)))
+    segments = [k for k, found in enumerate(matches) if len(found.subscription)]
+    if not segments:
+        return _NO_MATCHES
+    if len(segments) == 1:
+        found = matches[segments[0]]
+        begin, ordinals, scores = found.begin, found.subscription, found.score
+    else:
+        columns = [(found.begin, found.subscription, found.score) for found in map(matches.__getitem__, segments)]
+        begin, ordinals, scores = map(np.concatenate, zip(*columns, strict=True))
+    ids = ids if isinstance(ids, SegmentColumns) else SegmentColumns(ids)
+    out, score = np.empty((4, len(ordinals)), np.int32), np.empty(len(ordinals), np.int64)
+    n = _merge(np.array(segments * 3), begin, ordinals, scores, ids.table, top, out, score)
+    return MergedMatches(out[0, :n], out[1, :n], out[2, :n], score[:n], out[3, :n])
 
 
 def merged_order(starts: Int64s, score: Int64s, ids: ByteRows, top: npt.NDArray[np.int32]) -> Int64s:
@@ -95,50 +104,47 @@ def merged_order(starts: Int64s, score: Int64s, ids: ByteRows, top: npt.NDArray[
     top
         int32 [events]; 0 means all.
     """
-    wanted = np.diff(starts, axis=1).sum(axis=0)
-    wanted = np.where(top > 0, np.minimum(wanted, top), wanted)
-    order = np.empty(int(wanted.sum()), np.int64)
-    _merge(starts, score, ids.data, ids.offsets, wanted, np.empty(len(starts), np.int64), order)
-    return order
+    rows = np.arange(len(score), dtype=np.int32)
+    lists = [Matches(own - own[0], rows[own[0] : own[-1]], score[own[0] : own[-1]]) for own in starts]
+    return merge_matches(top, lists, [ids] * len(lists)).subscription.astype(np.int64)
 
 
 @kernel
-def _merge(starts, score, data, offsets, wanted, heads, order):  # type: ignore[no-untyped-def]
-    """Write ``wanted[e]`` rows per event to ``order``, by a k-way merge that scans the list heads linearly.
+def _merge(segments, begin, ordinals, scores, ids, top, out, out_score):  # type: ignore[no-untyped-def]
+    """Merge lists of matches by scanning their heads linearly, and return the number of rows.
 
-    ``wanted`` is int64 [events], ``heads`` is int64 [segments] scratch space, and ``order`` is int64 [sum(wanted)].
+    ``begin``, ``ordinals`` and ``scores`` are the concatenated arrays of the lists. The first third of ``segments`` has
+    their segments, and the rest is scratch space. ``out`` gets the int32 columns of `MergedMatches`.
     """
-    out = 0
-    for event in range(len(wanted)):
-        for k in range(len(heads)):
-            heads[k] = starts[k, event]
-        for _ in range(wanted[event]):
-            # wanted never exceeds the number of candidates, so some segment has one left.
+    lists, events, n = len(segments) // 3, len(top), 0
+    heads, stops = segments[lists : 2 * lists], segments[2 * lists :]
+    for event in range(events):
+        first, base = n, 0
+        for k in range(lists):
+            own = k * (events + 1)
+            heads[k], stops[k], base = (
+                base + begin[own + event],
+                base + begin[own + event + 1],
+                base + begin[own + events],
+            )
+        while top[event] == 0 or n - first < top[event]:
             best = -1
-            for k in range(len(heads)):
-                if heads[k] < starts[k, event + 1] and (
-                    best < 0 or _precedes(score, data, offsets, heads[k], heads[best])
-                ):
+            for k in range(lists):
+                if heads[k] < stops[k] and (best < 0 or _precedes(k, best, segments, heads, ordinals, scores, ids)):
                     best = k
-            order[out] = heads[best]
+            if best < 0:
+                break
+            out[0, n], out[1, n], out[2, n], out[3, n] = event, segments[best], ordinals[heads[best]], n - first + 1
+            out_score[n] = scores[heads[best]]
             heads[best] += 1
-            out += 1
+            n += 1
+    return n
 
 
-@kernel
-def _precedes(score, data, offsets, a, b):  # type: ignore[no-untyped-def]
-    if score[a] != score[b]:
-        return score[a] > score[b]
-    return compare(data, offsets[a], offsets[a + 1], data, offsets[b], offsets[b + 1]) < 0
-
-
-def _starts(matches: Sequence[Matches]) -> Int64s:
-    """Return the ``starts`` argument of `merged_order` for the concatenated matches."""
-    before = np.cumsum([0, *(len(m) for m in matches)])
-    return np.stack([base + m.begin for base, m in zip(before.tolist(), matches, strict=False)])
-
-
-def _ranks(event: npt.NDArray[np.int32], events: int) -> npt.NDArray[np.int32]:
-    """Return each row's 1-based rank within its event."""
-    first = event.searchsorted(np.arange(events, dtype=np.int32))[event]
-    return (np.arange(len(event)) - first + 1).astype(np.int32)
+@inlined
+def _precedes(a, b, segments, heads, ordinals, scores, ids):  # type: ignore[no-untyped-def]
+    if scores[heads[a]] != scores[heads[b]]:
+        return scores[heads[a]] > scores[heads[b]]
+    one = view_bytes(find_row(ids, segments[a], ordinals[heads[a]]))
+    other = view_bytes(find_row(ids, segments[b], ordinals[heads[b]]))
+    return compare(one, 0, len(one), other, 0, len(other)) < 0

@@ -7,19 +7,19 @@ from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import pairwise
 
 import msgspec
 import numpy as np
 
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.contract.engine import BoundedMatcher, Engine, SegmentMatcher
-from tocsin.index.contract.matches import Matches
+from tocsin.index.contract.matches import Matches, MatchRows
 from tocsin.index.contract.min_scores import MinScores
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.jit.locks import synchronized
 from tocsin.index.search.block_slices import match_in_slices
 from tocsin.index.search.merged_matches import MergedMatches, merge_matches
+from tocsin.index.search.segment_columns import SegmentColumns
 from tocsin.index.segments.deletions import Ordinals, read_deletions
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry, read_manifest
 from tocsin.index.segments.segment import NO_LABELS, MatchFields, Segment
@@ -35,6 +35,8 @@ __all__ = ["IndexReader", "MergedMatches", "Snapshot", "SnapshotStats"]
 
 IDLE_VERSIONS = 64
 """A shard's snapshot is closed once another shard is opened at a version that is this much newer."""
+
+_NOT_MATCHED = MatchRows.room(0).matches(0)
 
 
 class SnapshotStats(msgspec.Struct, frozen=True):
@@ -74,7 +76,7 @@ class LiveSegment:
 
 
 class Snapshot:
-    """An immutable view of one index version. Threads may share it; they take turns in each segment.
+    """An immutable view of one index version. Threads may share it.
 
     Attributes
     ----------
@@ -133,65 +135,60 @@ class Snapshot:
         return match_in_slices(block, most, self._match)
 
     def _match(self, block: EventBlock, most: int | None) -> MergedMatches:
-        matches: dict[int, Matches] = {}
-        min_scores = MinScores(block.top)
+        matches: list[Matches] = [_NOT_MATCHED] * len(self.segments)
+        min_scores = MinScores(block.top) if len(matches) > 1 and block.top_range[1] else None
         for place, k in enumerate(self._largest_first):
-            if place:
+            if place and min_scores is not None:
                 min_scores.learn(matches[self._largest_first[place - 1]])
             live = self.segments[k]
             dead = live.dead if len(live.dead) else None
             if live.bounded is not None:
-                matches[k] = live.bounded.match(block, dead, most, min_scores.points)
+                matches[k] = live.bounded.match(block, dead, most, None if min_scores is None else min_scores.points)
                 most = None if most is None else most - len(matches[k])
             else:
                 matches[k] = live.matcher.match(block, dead)
-        by_segment = [matches[k] for k in range(len(self.segments))]
-        return merge_matches(block.top, by_segment, [live.segment.rows.ids for live in self.segments])
+        return merge_matches(block.top, matches, self.id_columns)
+
+    @cached_property
+    def id_columns(self) -> SegmentColumns:
+        """The ids of all segments."""
+        return SegmentColumns([live.segment.rows.ids for live in self.segments])
+
+    @cached_property
+    def label_columns(self) -> SegmentColumns:
+        """The labels of all segments."""
+        return SegmentColumns([live.segment.rows.labels for live in self.segments])
+
+    @cached_property
+    def _topic_columns(self) -> SegmentColumns | None:
+        tables = [live.segment.rows for live in self.segments]
+        has_topics = any(table.topics is not None for table in tables)
+        return SegmentColumns([table.topic_rows for table in tables]) if has_topics else None
 
     def ids(self, found: MergedMatches) -> list[bytes]:
         """Return the UTF-8 id of each match."""
-        return self._fetch(found, [live.segment.rows.ids for live in self.segments]).to_list()
+        return self.id_columns.take(found.segment, found.subscription).to_list()
 
     def labels(self, found: MergedMatches) -> list[bytes]:
         """Return the labels of each match as a JSON object."""
-        return [row or NO_LABELS for row in self._fetch(found, [live.segment.rows.labels for live in self.segments])]
+        return [row or NO_LABELS for row in self.label_columns.take(found.segment, found.subscription)]
 
     def fields(self, found: MergedMatches) -> MatchFields:
         """Return the id, labels and topic of each match, as columns."""
-        tables = [live.segment.rows for live in self.segments]
-        has_topics = any(table.topics is not None for table in tables)
+        rows, topics = (found.segment, found.subscription), self._topic_columns
         return MatchFields(
-            self._fetch(found, [table.ids for table in tables]),
-            self._fetch(found, [table.labels for table in tables]),
-            self._fetch(found, [table.topic_rows for table in tables]) if has_topics else None,
+            self.id_columns.take(*rows), self.label_columns.take(*rows), None if topics is None else topics.take(*rows)
         )
 
     def text_bytes(self, found: MergedMatches) -> Int64s:
         """Return the combined length in bytes of each match's id and labels, without reading them."""
-        sizes = np.zeros(len(found.event), np.int64)
-        for k, live in enumerate(self.segments):
-            at = np.flatnonzero(found.segment == k)
-            rows = found.subscription[at]
-            for column in (live.segment.rows.ids, live.segment.rows.labels):
-                sizes[at] += column.lengths(rows)
-        return sizes
+        rows = found.segment, found.subscription
+        return np.diff(self.id_columns.offsets(*rows) + self.label_columns.offsets(*rows))
 
     def get(self, id_: str) -> Subscription | None:
         """Return the subscription with this id, or None if this version does not have it."""
         wanted = ByteRows.of([id_.encode(errors="surrogatepass")])  # a lone surrogate matches no id
         return next((s for live in self.segments if (s := live.subscription(wanted)) is not None), None)
-
-    def _fetch(self, found: MergedMatches, columns: Sequence[ByteRows]) -> ByteRows:
-        """Gather values segment by segment, then restore the order of the matches."""
-        if len(columns) == 1:
-            return columns[0].take(found.subscription)
-        order = np.argsort(found.segment, kind="stable")
-        bounds = np.searchsorted(found.segment[order], np.arange(len(columns) + 1))
-        places = [order[start:stop] for start, stop in pairwise(bounds.tolist())]
-        gathered = [column.take(found.subscription[rows]) for column, rows in zip(columns, places, strict=True)]
-        back = np.empty_like(order)
-        back[order] = np.arange(len(order))
-        return ByteRows.concatenate(gathered).take(back)
 
 
 class IndexReader:

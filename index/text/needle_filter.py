@@ -1,7 +1,10 @@
 """A Bloom filter of needle prefixes, which rules out most haystack positions before the binary search.
 
-A needle is entered with its longest prefix that has one of a few widths. The filter takes 4 to 8 bytes per needle and
+A needle is entered with its longest prefix that has one of a few widths. The filter takes 8 to 16 bytes per needle and
 is built in one pass, so segments do not store it.
+
+The kernels see a position as a *window*: its next eight bytes and the eight after those, as little-endian integers
+that are padded with zeros. A search goes backwards, so that `push_byte` gives each window from the one before.
 """
 
 from __future__ import annotations
@@ -14,10 +17,12 @@ import numpy.typing as npt
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.jit.kernel import bundle, inlined, kernel
 
-_WIDTHS = sum(1 << (width - 1) for width in (1, 2, 3, 4, 6, 8, 12))
-_MAX_WIDTH = _WIDTHS.bit_length()
+_WIDTHS = (1, 2, 3, 4, 5, 6, 8, 12)
+_SHORT = 3
+"""The gate of the first so many widths depends on one byte. That of the others depends on four."""
+
+_SHORT_BITS = (1 << _SHORT) - 1
 _MULTIPLIER = np.uint64(0x9E3779B97F4A7C15)
-_GATES = 1 << 14
 
 
 @bundle
@@ -27,36 +32,46 @@ class NeedleFilter(NamedTuple):
     Attributes
     ----------
     gate
-        uint16, by a hash of the group and the first byte: the widths of such needles, as a subset of `_WIDTHS`.
+        uint8 [2**k], by a hash of the group and the first bytes: one bit for each of the `_WIDTHS` of such needles.
     bits
         uint64 [2**k]. A prefix sets two bits of one word.
     """
 
-    gate: npt.NDArray[np.uint16]
+    gate: npt.NDArray[np.uint8]
     bits: npt.NDArray[np.uint64]
 
     @classmethod
     def of(cls, group: npt.NDArray[np.int32], needles: ByteRows) -> NeedleFilter:
         """Build the filter of non-empty needles. ``group`` is int32 [needles], ascending."""
-        made = cls(np.zeros(_GATES, np.uint16), np.zeros(32 << (len(needles) // 64).bit_length(), np.uint64))
+        words = 32 << (len(needles) // 64).bit_length()
+        made = cls(np.zeros(max(8 * words, 1 << 14), np.uint8), np.zeros(words, np.uint64))
         _enter(made, group, needles.data, needles.offsets)
         return made
 
 
 @inlined
-def _gate(first, byte):  # type: ignore[no-untyped-def]
-    return (first * 257 + np.int64(byte)) & (_GATES - 1)
+def push_byte(byte, low, high):  # type: ignore[no-untyped-def]
+    """Return the window of the position before that of ``low`` and ``high``."""
+    return low << np.uint64(8) | np.uint64(byte), high << np.uint64(8) | low >> np.uint64(56)
 
 
 @inlined
-def _extend(h, byte):  # type: ignore[no-untyped-def]
-    return (h + np.uint64(byte) + np.uint64(1)) * _MULTIPLIER
+def _hash(first, low, width):  # type: ignore[no-untyped-def]
+    """Hash a group and up to eight bytes. Only the upper bits of the result are well mixed."""
+    salt = np.uint64(16 * first + width) * _MULTIPLIER
+    return (low & ~np.uint64(0) >> np.uint64(64 - 8 * min(width, 8)) ^ salt) * _MULTIPLIER
 
 
 @inlined
-def _position(bits, h):  # type: ignore[no-untyped-def]
-    """Return the word of a hash and its bits in that word."""
-    one = np.uint64(1)
+def _gate(gate, first, low, is_short):  # type: ignore[no-untyped-def]
+    return np.int64(_hash(first, low, 1 if is_short else 4) >> np.uint64(36)) & (len(gate) - 1)
+
+
+@inlined
+def _position(bits, first, low, high, width):  # type: ignore[no-untyped-def]
+    """Return the word of a prefix and its bits in that word."""
+    h, one = _hash(first, low, width), np.uint64(1)
+    h = (h ^ h >> np.uint64(32) ^ (high & np.uint64(0xFFFFFFFF if width > 8 else 0))) * _MULTIPLIER
     mask = one << (h >> np.uint64(58)) | one << (h >> np.uint64(52) & np.uint64(63))
     return np.int64(h >> np.uint64(26)) & (len(bits) - 1), mask
 
@@ -67,28 +82,28 @@ def _enter(needle_filter, group, data, offsets):  # type: ignore[no-untyped-def]
     for needle in range(len(group)):
         if group[needle] != group[first]:
             first = needle
-        start = np.int64(offsets[needle])
-        width = min(offsets[needle + 1] - start, _MAX_WIDTH)
-        while not _WIDTHS >> (width - 1) & 1:
-            width -= 1
-        h = np.uint64(first << 8)
-        for i in range(width):
-            h = _extend(h, data[start + i])
-        word, mask = _position(needle_filter.bits, h)
+        start, kind = np.int64(offsets[needle]), len(_WIDTHS) - 1
+        while _WIDTHS[kind] > offsets[needle + 1] - start:
+            kind -= 1
+        low = high = np.uint64(0)
+        for at in range(start + _WIDTHS[kind] - 1, start - 1, -1):
+            low, high = push_byte(data[at], low, high)
+        word, mask = _position(needle_filter.bits, first, low, high, _WIDTHS[kind])
         needle_filter.bits[word] |= mask
-        needle_filter.gate[_gate(first, data[start])] |= 1 << (width - 1)
+        needle_filter.gate[_gate(needle_filter.gate, first, low, kind < _SHORT)] |= 1 << kind
 
 
 @inlined
-def may_start(needle_filter, first, text, start, end):  # type: ignore[no-untyped-def]
-    """Return False if no needle of the group that begins at needle ``first`` is a prefix of ``text[start:end]``."""
-    widths = np.int64(needle_filter.gate[_gate(first, text[start])])
-    if not widths:
+def may_start(needle_filter, first, low, high):  # type: ignore[no-untyped-def]
+    """Return False if no needle of the group that begins at needle ``first`` starts at a window's position."""
+    gate, bits = needle_filter.gate, needle_filter.bits
+    kinds = np.int64(gate[_gate(gate, first, low, True)]) & _SHORT_BITS
+    kinds |= np.int64(gate[_gate(gate, first, low, False)]) & ~_SHORT_BITS
+    if not kinds:
         return False
-    h, found = np.uint64(first << 8), False
-    for i in range(_MAX_WIDTH):  # the compiler unrolls this loop and removes the test of the width
-        h = _extend(h, text[min(start + i, end - 1)])
-        if _WIDTHS >> i & 1:
-            word, mask = _position(needle_filter.bits, h)
-            found |= (needle_filter.bits[word] & mask == mask) & (widths >> i & 1 != 0)
+    found = False
+    for kind in range(len(_WIDTHS)):  # the compiler unrolls this loop, so each width is a constant
+        if kind >= _SHORT or kinds & _SHORT_BITS:
+            word, mask = _position(bits, first, low, high, _WIDTHS[kind])
+            found |= (bits[word] & mask == mask) & (kinds >> kind & 1 != 0)
     return found

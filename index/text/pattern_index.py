@@ -6,23 +6,39 @@ the others. A pattern is compiled when it first becomes a candidate.
 
 from __future__ import annotations
 
+import threading
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import compress
+from typing import NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 
-from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.columns.byte_rows import ByteRows, UInt8s
 from tocsin.index.columns.memory_budget import charge
-from tocsin.index.jit.kernel import kernel
+from tocsin.index.jit.kernel import bundle, kernel
+from tocsin.index.jit.locks import synchronized
+from tocsin.index.text.case_maps import NO_MAP, CaseMap, fold_map, map_case
 from tocsin.index.text.patterns import PatternSet, SinglePatterns
-from tocsin.index.text.prefilter import Prefilter
-from tocsin.index.text.spans import KIND_BYTES
+from tocsin.index.text.prefilter import Prefilter, build_prefilter, list_candidates
 from tocsin.index.text.substrings import HIT_BYTES, Int32s, Int64s
-from tocsin.index.text.wildcards import MATCH, UNDECIDED, is_wildcard_pattern, match_wildcards
+from tocsin.index.text.wildcards import MATCH, NO_MATCH, UNDECIDED, is_wildcard_pattern, match_wildcards
+
+
+@bundle
+class PatternArrays(NamedTuple):
+    """What `find_patterns` reads: the patterns in UTF-8, whether each has only wildcards, and their prefilter."""
+
+    data: UInt8s
+    offsets: Int64s
+    is_wildcard: npt.NDArray[np.bool_]
+    prefilter: Prefilter
+    fold: CaseMap
 
 
 class PatternIndex:
-    """Regular expressions in groups, such as those of each attribute. One thread may use it at a time.
+    """Regular expressions in groups, such as those of each attribute. Threads may share it.
 
     Parameters
     ----------
@@ -33,43 +49,27 @@ class PatternIndex:
     """
 
     def __init__(self, group: Int32s, patterns: ByteRows) -> None:
-        self._patterns = ByteRows(patterns.data, patterns.offsets.astype(np.int64))
-        self._prefilter = Prefilter(group, _decoded(patterns))
-        self._is_wildcard = np.fromiter(map(is_wildcard_pattern, _decoded(patterns)), np.bool_, len(patterns))
+        self._patterns = rows = ByteRows(patterns.data, patterns.offsets.astype(np.int64))
+        prefilter, self._buckets = build_prefilter(group, _decoded(patterns))
+        is_wildcard = np.fromiter(map(is_wildcard_pattern, _decoded(patterns)), np.bool_, len(patterns))
+        self.arrays = PatternArrays(rows.data, rows.offsets, is_wildcard, prefilter, fold_map() if rows else NO_MAP)  # type: ignore[arg-type]
         self._singles = SinglePatterns(lambda place: patterns[place].decode())
         self._sets: dict[int, PatternSet] = {}
+        self._lock = threading.Lock()
 
-    def find(self, keys: ByteRows, group: Int32s) -> tuple[Int64s, Int64s]:
-        """Return all (string, pattern) index pairs in which the pattern matches the whole string, in no fixed order.
+    @synchronized
+    def confirm(self, candidates: Sequence[int], strings: Sequence[bytes]) -> tuple[list[int], list[int]]:
+        """Match the candidates that `find_patterns` left undecided, in ascending order, each against its string.
 
-        Parameters
-        ----------
-        keys, group
-            Strings after a type letter, and (int32) the group of each, which must have patterns.
+        Return the index of the candidate and the pattern of each match.
         """
-        text, candidate = self._prefilter.candidates(keys, group)
-        verdict = np.empty(len(text), np.uint8)
-        patterns = self._patterns
-        _decide(patterns.data, patterns.offsets, self._is_wildcard, keys.data, keys.offsets, text, candidate, verdict)
-        pending = (verdict == UNDECIDED).nonzero()[0]
-        if not len(pending):
-            return text[verdict == MATCH], candidate[verdict == MATCH]
-        pending = pending[candidate[pending].argsort(kind="stable")]  # so that each is compiled at most once per call
-        strings, places = _strings(keys, text[pending]), candidate[pending].tolist()
-        cut = bisect_left(places, 0)
-        verdict[pending[cut:]] = self._singles.match_pairs(places[cut:], strings[cut:])
-        pair, pattern = self._match_buckets(places[:cut], strings[:cut])
-        matched = verdict == MATCH
-        return np.concatenate([text[matched], text[pending[pair]]]), np.concatenate([candidate[matched], pattern])
-
-    def _match_buckets(self, places: list[int], strings: list[bytes]) -> tuple[Int64s, Int64s]:
-        """Match each string against a whole bucket; return the index of the string and the pattern of each match."""
-        pairs: list[int] = []
-        patterns: list[int] = []
+        cut = bisect_left(candidates, 0)
+        verdicts = self._singles.match_pairs(candidates[cut:], strings[cut:])
+        pairs, patterns = list(compress(range(cut, len(strings)), verdicts)), list(compress(candidates[cut:], verdicts))
         start = 0
-        while start < len(places):
-            bucket, stop = ~places[start], bisect_right(places, places[start])
-            members = self._prefilter.buckets[bucket]
+        while start < cut:
+            bucket, stop = ~candidates[start], bisect_right(candidates, candidates[start])
+            members = self._buckets[bucket]
             if bucket not in self._sets:
                 self._sets[bucket] = PatternSet(list(_decoded(self._patterns.take(members))))
             for index, found in self._sets[bucket].search(strings[start:stop]):
@@ -77,14 +77,7 @@ class PatternIndex:
                 pairs += [start + index] * len(found)
                 patterns += map(members.item, found)
             start = stop
-        return np.array(pairs, np.int64), np.array(patterns, np.int64)
-
-
-def _strings(keys: ByteRows, rows: Int64s) -> list[bytes]:
-    """Return the strings at ``rows``. A string that recurs is copied only once."""
-    listed, data, offset = rows.tolist(), keys.data.data, keys.offsets.item
-    strings = {row: data[offset(row) + KIND_BYTES : offset(row + 1)].tobytes() for row in set(listed)}
-    return list(map(strings.__getitem__, listed))
+        return pairs, patterns
 
 
 def _decoded(patterns: ByteRows) -> Iterator[str]:
@@ -92,13 +85,27 @@ def _decoded(patterns: ByteRows) -> Iterator[str]:
 
 
 @kernel
-def _decide(patterns, pattern_offsets, is_wildcard, keys, key_offsets, text, candidate, verdict):  # type: ignore[no-untyped-def]
-    """Write the result of `match_wildcards` for each pair to ``verdict``, or `UNDECIDED` where it does not apply."""
-    for i in range(len(text)):
-        place, row = candidate[i], text[i]
-        verdict[i] = UNDECIDED
-        if place >= 0 and is_wildcard[place]:
-            start, stop = pattern_offsets[place], pattern_offsets[place + 1]
-            verdict[i] = match_wildcards(
-                patterns, start, stop, keys, key_offsets[row] + KIND_BYTES, key_offsets[row + 1]
-            )
+def find_patterns(patterns, scratch, group, text, start, stop, spare):  # type: ignore[no-untyped-def]
+    """Match ``text[start:stop]`` against the patterns of a group, which must have some.
+
+    ``scratch`` is a `tocsin.index.text.prefilter.PrefilterScratch`. The folded string is written to ``text[spare:]``.
+
+    Returns
+    -------
+    matched, count
+        ``scratch.candidate[:matched]`` match. The candidates from there to ``count`` are for `PatternIndex.confirm`.
+    """
+    end, candidate = map_case(patterns.fold, text, start, stop, spare), scratch.candidate
+    matched = count = np.int64(0)
+    for i in range(list_candidates(patterns.prefilter, scratch, group, text, spare, end)):
+        place, verdict = candidate[i], np.int64(UNDECIDED)
+        if place >= 0 and patterns.is_wildcard[place]:
+            first, last = patterns.offsets[place], patterns.offsets[place + 1]
+            verdict = match_wildcards(patterns.data, first, last, text, start, stop)
+        if verdict != NO_MATCH:
+            candidate[count] = place
+            if verdict == MATCH:
+                candidate[count], candidate[matched] = candidate[matched], place
+                matched += 1
+            count += 1
+    return matched, count

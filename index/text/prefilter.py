@@ -14,15 +14,11 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows
-from tocsin.index.columns.memory_budget import charge
 from tocsin.index.columns.slices import slice_indices, starts_of
 from tocsin.index.columns.terms import text_bytes
 from tocsin.index.jit.kernel import bundle, inlined, kernel
-from tocsin.index.jit.prepared import prepared
 from tocsin.index.text.literals import required_literals
-from tocsin.index.text.spans import KIND_BYTES
-from tocsin.index.text.substrings import HIT_BYTES, Int32s, Int64s, NeedleSet, prefix_parents
-from tocsin.index.text.transforms import fold
+from tocsin.index.text.substrings import Int32s, Int64s, NeedleScratch, NeedleSet, prefix_parents, search_needles
 
 BUCKET_SIZE = 1024
 """Consecutive patterns of a group form buckets of this size."""
@@ -32,8 +28,8 @@ MAX_CANDIDATES = 16
 
 
 @bundle
-class _Index(NamedTuple):
-    """Three lists of lists, each as int64 offsets and int32 members, and the kernel's scratch space.
+class Prefilter(NamedTuple):
+    """Selects the patterns that a string has to be matched against. Each list of lists has offsets and members.
 
     Attributes
     ----------
@@ -41,84 +37,72 @@ class _Index(NamedTuple):
         The clauses of each pattern, and the literals of each clause.
     listed_start, listed
         The patterns that are listed under each literal.
-    bucket
-        int32 [patterns].
-    is_present, is_candidate, crowd
-        For the current string: bool [literals], bool [patterns], and int32 [buckets], the number of candidates.
+    bucket, unfiltered
+        int32: the bucket of each pattern; for each group, the bucket of its patterns that require no literal, or -1.
+    most
+        See `MAX_CANDIDATES`.
     """
 
+    literals: NeedleSet
     clause_start: Int64s
     literal_start: Int64s
     literal: Int32s
     listed_start: Int64s
     listed: Int32s
     bucket: Int32s
-    is_present: npt.NDArray[np.bool_]
-    is_candidate: npt.NDArray[np.bool_]
-    crowd: Int32s
+    unfiltered: Int32s
+    most: int
 
 
-class Prefilter:
-    """Selects the patterns that each string has to be matched against. One thread may use it at a time.
-
-    Parameters
-    ----------
-    group
-        int32 [patterns], ascending. A string is compared with the patterns of one group.
-    patterns
-        Patterns that RE2 accepts.
+@bundle
+class PrefilterScratch(NamedTuple):
+    """The state of one thread's use of a `Prefilter`.
 
     Attributes
     ----------
-    buckets
-        The patterns in each bucket. The patterns of a group that require no literal have a bucket of their own.
+    is_candidate, crowd
+        bool [patterns], and int32 [buckets], the number of candidates. Both are zero between strings.
+    candidate
+        int32, the result for the last string.
     """
 
-    def __init__(self, group: Int32s, patterns: Iterable[str]) -> None:
-        clause_start, literal_start, literal, literal_group, rows = _parse(group, patterns)
-        self._literals = NeedleSet(literal_group, rows, prefix_parents(literal_group, rows))
-        has_literal = np.diff(clause_start) > 0
-        self.buckets: list[Int64s] = []
-        self._unfiltered = np.full(group.max(initial=0) + 1, -1)
-        for members in np.split(np.arange(len(group)), np.flatnonzero(np.diff(group)) + 1):
-            filtered, unfiltered = members[has_literal[members]], members[~has_literal[members]]
-            self.buckets += [filtered[at : at + BUCKET_SIZE] for at in range(0, len(filtered), BUCKET_SIZE)]
-            if len(unfiltered):
-                self._unfiltered[group[members[0]]] = len(self.buckets)
-                self.buckets.append(unfiltered)
-        bucket = np.empty(len(group), np.int32)
-        for place, members in enumerate(self.buckets):
-            bucket[members] = place
-        postings = _postings(clause_start, literal_start, literal, np.diff(rows.offsets))
-        flags = np.zeros(len(rows), np.bool_), np.zeros(len(group), np.bool_)
-        crowd = np.zeros(len(self.buckets), np.int32)
-        self._index = prepared(_Index(clause_start, literal_start, literal, *postings, bucket, *flags, crowd))
+    literals: NeedleScratch
+    is_candidate: npt.NDArray[np.bool_]
+    crowd: Int32s
+    candidate: Int32s
 
-    def candidates(self, keys: ByteRows, group: Int32s) -> tuple[Int64s, Int64s]:
-        """Return pairs of a string and either a pattern, or the complement ``~b`` of a bucket b to match as a whole.
+    @classmethod
+    def of(cls, prefilter: Prefilter) -> PrefilterScratch:
+        """Allocate the scratch space for a prefilter."""
+        patterns, buckets = len(prefilter.bucket), prefilter.bucket.max(initial=0) + 1
+        flags, crowd = np.zeros(patterns, np.bool_), np.zeros(buckets, np.int32)
+        return cls(NeedleScratch.of(prefilter.literals), flags, crowd, np.empty(patterns, np.int32))
 
-        Parameters
-        ----------
-        keys, group
-            Strings after a type letter, and (int32) the group of each, which must have patterns.
-        """
-        hits = self._literals.find(fold(keys), KIND_BYTES, group)
-        spare = (MAX_CANDIDATES + 1) * len(self.buckets)
-        capacity = 4 * len(hits[0]) + spare
-        while True:
-            text, candidate = np.empty((2, capacity), np.int64)
-            n = _list_candidates(self._index, *hits, MAX_CANDIDATES, spare, text, candidate)
-            charge(HIT_BYTES * (capacity if n < 0 else n))
-            if n >= 0:
-                break
-            capacity *= 4
-        unfiltered = self._unfiltered[group]
-        always = (unfiltered >= 0).nonzero()[0]
-        return np.concatenate([text[:n], always]), np.concatenate([candidate[:n], ~unfiltered[always]])
+
+def build_prefilter(group: Int32s, patterns: Iterable[str]) -> tuple[Prefilter, list[Int64s]]:
+    """Return the prefilter of patterns that RE2 accepts, and the patterns in each of its buckets.
+
+    ``group`` is int32 [patterns], ascending. A string is compared with the patterns of one group.
+    """
+    clause_start, literal_start, literal, literal_group, rows = _parse(group, patterns)
+    has_literal, without = np.diff(clause_start) > 0, np.full(group.max(initial=0) + 1, -1, np.int32)
+    buckets: list[Int64s] = []
+    for members in np.split(np.arange(len(group)), np.flatnonzero(np.diff(group)) + 1):
+        filtered, unfiltered = members[has_literal[members]], members[~has_literal[members]]
+        buckets += [filtered[at : at + BUCKET_SIZE] for at in range(0, len(filtered), BUCKET_SIZE)]
+        if len(unfiltered):
+            without[group[members[0]]] = len(buckets)
+            buckets.append(unfiltered)
+    bucket = np.empty(len(group), np.int32)
+    for place, members in enumerate(buckets):
+        bucket[members] = place
+    literals = NeedleSet.of(literal_group, rows, prefix_parents(literal_group, rows))
+    listed = _postings(clause_start, literal_start, literal, np.diff(rows.offsets))
+    return Prefilter(literals, clause_start, literal_start, literal, *listed, bucket, without, MAX_CANDIDATES), buckets
 
 
 def _parse(group: Int32s, patterns: Iterable[str]) -> tuple[Int64s, Int64s, Int32s, Int32s, ByteRows]:
-    """Return the first three arrays of `_Index`, and the group and the bytes of each literal, in ascending order."""
+    """Return the clauses and literals of a `Prefilter`, and the group and bytes of each literal, ascending."""
     tables: dict[int, dict[str, int]] = {of: {} for of in np.unique(group).tolist()}
     clause_start, literal_start, first_use = array("q", [0]), array("q", [0]), array("q")
     for of, pattern in zip(group.tolist(), patterns, strict=True):
@@ -150,43 +134,37 @@ def _postings(clause_start: Int64s, literal_start: Int64s, literal: Int32s, leng
 
 
 @kernel
-def _list_candidates(index, hit_text, hit_literal, most, spare, text, candidate):  # type: ignore[no-untyped-def]
-    """Fill ``text`` and ``candidate`` from hits ordered by string; return their length, or -1 if they are too short.
+def list_candidates(prefilter, scratch, group, text, start, stop):  # type: ignore[no-untyped-def]
+    """Write the candidates for the case-folded ``text[start:stop]`` to ``scratch.candidate``; return their number.
 
-    One string needs at most ``spare`` entries. The scratch arrays of ``index`` are all zero before and after.
+    A candidate is a pattern, or the complement ``~b`` of a bucket b to match as a whole.
     """
-    n = stop = 0
-    while stop < len(hit_text):
-        if n + spare > len(text):
-            return -1
-        first, begin = stop, n
-        while stop < len(hit_text) and hit_text[stop] == hit_text[first]:
-            index.is_present[hit_literal[stop]] = True
-            stop += 1
-        for hit in range(first, stop):
-            for i in range(index.listed_start[hit_literal[hit]], index.listed_start[hit_literal[hit] + 1]):
-                pattern = index.listed[i]
-                bucket = index.bucket[pattern]
-                if (
-                    index.crowd[bucket] <= most
-                    and _all_clauses_hold(index, pattern)
-                    and not index.is_candidate[pattern]
-                ):
-                    index.is_candidate[pattern], candidate[n] = True, pattern
-                    index.crowd[bucket] += 1
-                    n += 1
-        for hit in range(first, stop):
-            index.is_present[hit_literal[hit]] = False
-        n = _replace_crowds(index, most, candidate, begin, n)
-        text[begin:n] = hit_text[first]
+    n = np.int64(0)
+    for hit in range(search_needles(prefilter.literals, scratch.literals, group, text, start, stop)):
+        literal = scratch.literals.found[hit]
+        for i in range(prefilter.listed_start[literal], prefilter.listed_start[literal + 1]):
+            pattern = prefilter.listed[i]
+            bucket = prefilter.bucket[pattern]
+            if (
+                scratch.crowd[bucket] <= prefilter.most
+                and _all_clauses_hold(prefilter, scratch.literals, pattern)
+                and not scratch.is_candidate[pattern]
+            ):
+                scratch.is_candidate[pattern], scratch.candidate[n] = True, pattern
+                scratch.crowd[bucket] += 1
+                n += 1
+    n = _replace_crowds(prefilter, scratch, n)
+    if prefilter.unfiltered[group] >= 0:
+        scratch.candidate[n] = ~prefilter.unfiltered[group]
+        n += 1
     return n
 
 
 @inlined
-def _all_clauses_hold(index, pattern):  # type: ignore[no-untyped-def]
-    for clause in range(index.clause_start[pattern], index.clause_start[pattern + 1]):
-        at, stop = index.literal_start[clause], index.literal_start[clause + 1]
-        while at < stop and not index.is_present[index.literal[at]]:
+def _all_clauses_hold(prefilter, literals, pattern):  # type: ignore[no-untyped-def]
+    for clause in range(prefilter.clause_start[pattern], prefilter.clause_start[pattern + 1]):
+        at, stop = prefilter.literal_start[clause], prefilter.literal_start[clause + 1]
+        while at < stop and literals.met[prefilter.literal[at]] != literals.searches[0]:
             at += 1
         if at == stop:
             return False
@@ -194,20 +172,20 @@ def _all_clauses_hold(index, pattern):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _replace_crowds(index, most, candidate, begin, end):  # type: ignore[no-untyped-def]
-    """Replace the candidates of each crowded bucket in ``candidate[begin:end]`` by that bucket; return the new end."""
-    n = begin
-    for i in range(begin, end):
+def _replace_crowds(prefilter, scratch, count):  # type: ignore[no-untyped-def]
+    """Replace the candidates of each crowded bucket by that bucket; return the new number of candidates."""
+    candidate, crowd, n = scratch.candidate, scratch.crowd, np.int64(0)
+    for i in range(count):
         pattern = candidate[i]
-        bucket = index.bucket[pattern]
-        index.is_candidate[pattern] = False
-        if index.crowd[bucket] > most:
-            candidate[n], index.crowd[bucket] = ~np.int64(bucket), -most  # negative while the others are skipped
+        bucket = prefilter.bucket[pattern]
+        scratch.is_candidate[pattern] = False
+        if crowd[bucket] > prefilter.most:
+            candidate[n], crowd[bucket] = ~bucket, -prefilter.most  # negative while the others are skipped
             n += 1
-        elif index.crowd[bucket] < 0:
-            index.crowd[bucket] += 1
+        elif crowd[bucket] < 0:
+            crowd[bucket] += 1
         else:
             candidate[n] = pattern
-            index.crowd[bucket] -= 1
+            crowd[bucket] -= 1
             n += 1
     return n

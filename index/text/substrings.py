@@ -10,14 +10,14 @@ take quadratic time. Hits on longer needles are confirmed afterwards by a linear
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.columns.byte_rows import ByteRows, compare
-from tocsin.index.columns.memory_budget import charge
-from tocsin.index.jit.kernel import inlined, kernel
-from tocsin.index.jit.prepared import prepared
-from tocsin.index.text.needle_filter import NeedleFilter, may_start
+from tocsin.index.columns.byte_rows import ByteRows, Offsets, compare
+from tocsin.index.jit.kernel import bundle, inlined, kernel
+from tocsin.index.text.needle_filter import NeedleFilter, may_start, push_byte
 
 Int32s = npt.NDArray[np.int32]
 Int64s = npt.NDArray[np.int64]
@@ -48,57 +48,62 @@ def prefix_parents(group: Int32s, needles: ByteRows) -> Int32s:
     return parent
 
 
-class NeedleSet:
-    """Groups of needles, prepared for searching. One thread may use it at a time.
+@bundle
+class NeedleSet(NamedTuple):
+    """Groups of needles, prepared for `search_needles`.
 
-    Parameters
+    Attributes
     ----------
-    group, needles, parent
-        See `prefix_parents`. No needle may be empty.
+    group_start
+        int64, the first needle of each group up to the last that has any, and then the number of needles.
+    data, offsets, heads
+        The needles, and the first `_HEAD_BYTES` bytes of each as an integer.
+    parent
+        int32 [needles], the longest prefix among the needles that are not long, or -1.
     long
         See `PREFIX_BYTES`.
     """
 
-    def __init__(self, group: Int32s, needles: ByteRows, parent: Int32s, long: int = PREFIX_BYTES) -> None:
-        self._group, self._needles, self._long = group, needles, long
-        self._filter = prepared(NeedleFilter.of(group, needles))
-        self._heads = np.empty(len(needles), np.int64)
-        _fill_heads(needles.data, needles.offsets, long, self._heads)
-        is_long = np.diff(needles.offsets) > long
-        self._has_long = is_long.any()
-        self._parent = _skip_long_parents(parent, is_long) if self._has_long else parent
-        self._met = np.full(len(needles), -1, np.int64)
-        self._searched = 0
+    group_start: Int64s
+    data: npt.NDArray[np.uint8]
+    offsets: Offsets
+    heads: Int64s
+    parent: Int32s
+    long: int
+    bloom: NeedleFilter
 
-    def find(self, haystacks: ByteRows, skip: int, group: Int32s) -> tuple[Int64s, Int64s]:
-        """Return all (haystack, needle) index pairs in which the needle occurs in the haystack, ordered by haystack.
+    @classmethod
+    def of(cls, group: Int32s, needles: ByteRows, parent: Int32s, long: int = PREFIX_BYTES) -> NeedleSet:
+        """Prepare needles, of which none may be empty. See `prefix_parents` for the arguments."""
+        heads, is_long = np.empty(len(needles), np.int64), np.diff(needles.offsets) > long
+        _fill_heads(needles.data, needles.offsets, long, heads)
+        start = group.searchsorted(np.arange(group.max(initial=-1) + 2))
+        parent = _skip_long_parents(parent, is_long) if is_long.any() else parent
+        return cls(start, needles.data, needles.offsets, heads, parent, long, NeedleFilter.of(group, needles))
 
-        Parameters
-        ----------
-        haystacks
-            The strings to search.
-        skip
-            Number of leading bytes to ignore in each haystack, such as a type letter.
-        group
-            int32 [haystacks], the group of needles to look for in each haystack. It may have none.
-        """
-        first, stop = self._group.searchsorted(group), self._group.searchsorted(group, "right")
-        capacity, needles = len(haystacks.data) // 2 + 64, self._needles
-        while True:
-            haystack, needle = np.empty((2, capacity), np.int64)
-            self._searched += len(haystacks)
-            n = _find(
-                *(haystacks.data, haystacks.offsets, skip, first, stop),
-                *(self._filter, self._heads, needles.data, needles.offsets, self._parent, self._long),
-                *(self._met, self._searched, haystack, needle),
-            )
-            charge(HIT_BYTES * n)
-            if n <= capacity:
-                break
-            capacity = n
-        if self._has_long:
-            return _verified(haystack[:n], needle[:n], haystacks, skip, needles, self._long)
-        return haystack[:n], needle[:n]
+
+@bundle
+class NeedleScratch(NamedTuple):
+    """The state of one thread's searches in a `NeedleSet`.
+
+    Attributes
+    ----------
+    searches, met
+        int64 [1], the number of searches so far; int64 [needles], the last search that found each needle.
+    found
+        int32 [needles], the result of the last search.
+    """
+
+    searches: Int64s
+    met: Int64s
+    found: Int32s
+
+    @classmethod
+    def of(cls, needles: NeedleSet) -> NeedleScratch:
+        """Allocate the scratch space for a set."""
+        return cls(
+            np.zeros(1, np.int64), np.zeros(len(needles.heads), np.int64), np.empty(len(needles.heads), np.int32)
+        )
 
 
 def find_needles(
@@ -110,12 +115,21 @@ def find_needles(
     parent: Int32s,
     long: int = PREFIX_BYTES,
 ) -> tuple[Int64s, Int64s]:
-    """Search once; see `NeedleSet`. Haystack i is searched for the group of needles ``first[i]`` to ``stop[i]``."""
+    """Return all (haystack, needle) index pairs in which the needle occurs after the first ``skip`` bytes.
+
+    Haystack i is searched for the group of needles ``first[i]`` to ``stop[i]``; see `NeedleSet`.
+    """
     bounds = np.union1d(first, stop)
     group = bounds.searchsorted(np.arange(len(needles)), "right").astype(np.int32)
     group.flags.writeable = False
-    wanted = np.where(first < stop, bounds.searchsorted(first, "right"), -1).astype(np.int32)
-    return NeedleSet(group, needles, parent, long).find(haystacks, skip, wanted)
+    needle_set, pairs = NeedleSet.of(group, needles, parent, long), []
+    scratch = NeedleScratch.of(needle_set)
+    for row in np.flatnonzero(first < stop).tolist():
+        text, own = haystacks[row][skip:], int(bounds.searchsorted(first[row], "right"))
+        count = search_needles(needle_set, scratch, own, np.frombuffer(text, np.uint8), 0, len(text))
+        pairs += [(row, k) for k in scratch.found[:count].tolist() if len(needles[k]) <= long or needles[k] in text]
+    haystack, needle = np.array(pairs, np.int64).reshape(-1, 2).T
+    return haystack, needle
 
 
 def _skip_long_parents(parent: Int32s, is_long: npt.NDArray[np.bool_]) -> Int32s:
@@ -125,16 +139,6 @@ def _skip_long_parents(parent: Int32s, is_long: npt.NDArray[np.bool_]) -> Int32s
         parent[pending] = parent[parent[pending]]
     parent.flags.writeable = False
     return parent
-
-
-def _verified(
-    haystack: Int64s, needle: Int64s, haystacks: ByteRows, skip: int, needles: ByteRows, long: int
-) -> tuple[Int64s, Int64s]:
-    """Drop the pairs in which only the first ``long`` bytes of the needle occur."""
-    kept = np.ones(len(haystack), np.bool_)
-    for pair in np.flatnonzero(needles.lengths(needle) > long).tolist():
-        kept[pair] = haystacks[haystack[pair]].find(needles[needle[pair]], skip) >= 0
-    return haystack[kept], needle[kept]
 
 
 @inlined
@@ -212,39 +216,34 @@ def _last_not_above(low, high, heads, data, offsets, texts, start, end, long):  
 
 
 @kernel
-def _find(  # type: ignore[no-untyped-def]
-    texts, text_offsets, skip, first, stop, bloom, heads, data, offsets, parent, long, met, base, hit_text, hit_needle
-):
-    """Write the hits to ``hit_text`` and ``hit_needle`` (int64 [capacity]) and return their number.
+def search_needles(needles, scratch, group, text, begin, end):  # type: ignore[no-untyped-def]
+    """Write the needles of a group that occur in ``text[begin:end]`` to ``scratch.found``; return their number.
 
-    Hits beyond the capacity are counted but not written. ``met`` (int64 [needles]) records the last haystack that
-    contained each needle, as ``base - text``, which exceeds what any earlier call wrote. A long needle is a hit if its
-    first ``long`` bytes occur. Long needles that share this prefix are adjacent, and no parent is long.
+    A long needle counts as found if its first ``needles.long`` bytes occur, and the caller has to confirm it. Long
+    needles that share this prefix are adjacent, and no parent is long.
     """
-    n = 0
-    for text in range(len(first)):
-        if first[text] == stop[text]:
+    data, offsets, parent, long, met = needles.data, needles.offsets, needles.parent, needles.long, scratch.met
+    scratch.searches[0] += 1
+    n, search = np.int64(0), scratch.searches[0]
+    if group + 1 >= len(needles.group_start) or needles.group_start[group] == needles.group_start[group + 1]:
+        return n
+    first, stop = needles.group_start[group], needles.group_start[group + 1]
+    low = high = np.uint64(0)
+    for start in range(end - 1, begin - 1, -1):
+        low, high = push_byte(text[start], low, high)
+        if not may_start(needles.bloom, first, low, high):
             continue
-        end = text_offsets[text + 1]
-        for start in range(text_offsets[text] + skip, end):
-            if not may_start(bloom, first[text], texts, start, end):
-                continue
-            k = _last_not_above(first[text], stop[text], heads, data, offsets, texts, start, end, long)
-            if k < first[text]:
-                continue
-            common = _common_length(data, offsets[k], texts, start, min(offsets[k + 1] - offsets[k], long, end - start))
-            while k >= 0 and min(offsets[k + 1] - offsets[k], long) > common:
-                k = parent[k]
-            # If a needle was already found in this haystack, so were its parents and the needles sharing its prefix.
-            while k >= 0 and met[k] != base - text:
-                met[k] = base - text
-                if n < len(hit_text):
-                    hit_text[n], hit_needle[n] = text, k
-                n += 1
-                if _share_long_prefix(data, offsets, k - 1, k, first[text], long):
-                    k -= 1
-                else:
-                    k = parent[k]
+        k = _last_not_above(first, stop, needles.heads, data, offsets, text, start, end, long)
+        if k < first:
+            continue
+        common = _common_length(data, offsets[k], text, start, min(offsets[k + 1] - offsets[k], long, end - start))
+        while k >= 0 and min(offsets[k + 1] - offsets[k], long) > common:
+            k = parent[k]
+        # If a needle was already found in this haystack, so were its parents and the needles sharing its prefix.
+        while k >= 0 and met[k] != search:
+            met[k], scratch.found[n] = search, k
+            n += 1
+            k = k - 1 if _share_long_prefix(data, offsets, k - 1, k, first, long) else parent[k]
     return n
 
 

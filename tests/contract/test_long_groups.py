@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 
 from tests.contract.support import Row, block_engine, expected, numbered, rows
-from tocsin.index.block.collect import collector
+from tocsin.index.block.collect import collector, few
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.evaluation import sparse_events
 from tocsin.index.block.traversal import workspace
@@ -95,6 +95,7 @@ def test_long_groups_match_the_oracle(
     block_engine: Engine, kind: str, is_plain: bool, override: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(*OVERRIDES[override])
+    monkeypatch.setattr(few, "MAX_MATCHES", 0 if "collection" in override else few.MAX_MATCHES)
     parts, happened, wanted = _case(kind, is_plain)
     matcher, block = block_engine.open(parts), EventBlock.from_events(happened)
     assert rows(matcher, block) == wanted
@@ -113,6 +114,7 @@ def test_the_long_groups_are_evaluated_sparsely(kind: str, monkeypatch: pytest.M
         add(self, counted, found)
 
     monkeypatch.setattr(collector.Collector, "add", spy)
+    monkeypatch.setattr(few, "MAX_MATCHES", 0)
     parts, happened, _ = _case(kind, True)
     BlockEngine(32).open(parts).match(EventBlock.from_events(happened))
     assert sum(some.bit_count() > 1 for some in bits) > 100

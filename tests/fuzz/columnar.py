@@ -6,6 +6,7 @@ import json
 import math
 import random
 import struct
+from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import cache
 from io import BytesIO
@@ -21,10 +22,12 @@ from tocsin.index.columns.terms import value_bytes
 from tocsin.index.decoding.block_builder import BlockBuilder
 from tocsin.index.decoding.projection import EVERYTHING, Projection
 from tocsin.index.decoding.scanners import JSON_SCANNER, Scanner, avro_scanner
+from tocsin.index.events.block_arrays import ARRAY, END, NULL, OBJECT, UNKNOWN
 from tocsin.index.events.event_block import NO_TIME, EventBlock
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.functions.structure import Paths, items_of
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Event
 
@@ -59,6 +62,7 @@ PROJECTIONS = (
     Projection(),
     Projection(frozenset(["a", "b.c", "é", "c.a.b", ".a", "when", "price", "next.next.a"])),
     Projection(frozenset(["b", "a.b"]), frozenset(["c", "a.b", "next"])),
+    Projection(frozenset(["a", "a.b", "b.c", "c"]), paths=frozenset(["a", "a.b", "b", "c.a", "é", "next.next", ""])),
 )
 TIGHT = Limits(depth=3, attribute_length=5, list_length=4, record_bytes=200)
 
@@ -227,6 +231,7 @@ def compare(
         for row, got, wanted in zip(rows, contents(block, projection), contents(expected, projection), strict=True):
             assert got == wanted, f"{values[row]!r:.300} gives {got!r:.300} instead of {wanted!r:.300}"
         _check_columns(block)
+        _check_nodes(block, projection)
         assert repr(block.documents) == repr(expected.documents)
         scanned = min(scanned, int(builder.is_scanned.sum()))
     return len(valid), scanned
@@ -240,6 +245,20 @@ def contents(block: EventBlock, projection: Projection = EVERYTHING) -> list[tup
         (int(top), int(time), sorted(triple for triple in triples[start:stop] if triple[0] in projection))
         for top, time, start, stop in zip(block.top, block.time, block.offsets[:-1], block.offsets[1:], strict=True)
     ]
+
+
+def _check_nodes(block: EventBlock, projection: Projection) -> None:
+    """Assert that the nulls, objects and values at the paths are those of the documents, if they are known."""
+    paths, (start, attribute, term) = Paths(block.paths), block.nodes
+    for event, document in enumerate(block.documents if block.paths else ()):
+        own = slice(start[event], start[event + 1])
+        if UNKNOWN in term[own]:
+            continue
+        nodes = [(block.attributes[name], min(kind, 0)) for name, kind in zip(attribute[own], term[own], strict=True)]
+        items = [(path, item) for path, value in paths.find(document) for item in items_of(value)]
+        wanted = [(path, NULL if item is None else OBJECT if isinstance(item, dict) else 0) for path, item in items]
+        got = Counter((name, kind) for name, kind in nodes if name in block.paths and kind not in (ARRAY, END))
+        assert got == Counter((name, kind) for name, kind in wanted if kind or name in projection), f"{document!r:.300}"
 
 
 def _check_columns(block: EventBlock) -> None:

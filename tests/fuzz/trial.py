@@ -14,6 +14,7 @@ from tests.fuzz.reference import Reference
 from tests.support.shuffled import ShuffledEngine
 from tocsin.index.block.candidates import candidates
 from tocsin.index.block.chunks.spans import Words
+from tocsin.index.block.collect.few import MAX_MATCHES
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.matcher import BlockMatcher
 from tocsin.index.columns.byte_rows import ByteRows
@@ -149,6 +150,7 @@ class _Trial:
         """Reuse one matcher for all matches and for top-k, each time with new deletions and a new event order."""
         matcher = _engine(words).open(parts)
         for limited in (False, True, False):
+            matcher.few_matches = self.rng.choice((0, MAX_MATCHES))
             order, block = self._block(limited)
             deleted = self._draw_deleted(len(self.population))
             found = matcher.match(block, np.array(deleted, np.uint32) if deleted else None).rows()

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tocsin.index.block.chunks.event_order import EventOrder, TermCells
-from tocsin.index.block.chunks.masks import BlockTerms
+from tocsin.index.block.chunks.event_order import EventOrder
+from tocsin.index.block.chunks.translated_block import EVENTS, TranslatedBlock
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.matcher import BlockMatcher
 from tocsin.index.contract.engine import Parts
@@ -19,15 +19,16 @@ class ShuffledEngine(BlockEngine):
     def open(self, parts: Parts) -> BlockMatcher:
         """See `BlockEngine.open`."""
         matcher = super().open(parts)
-        matcher._translator._planner = _Shuffle()  # type: ignore[assignment]
+        matcher._planner = _Shuffle()  # type: ignore[assignment]
+        matcher.few_matches = 64  # so that small populations reach every collector
         return matcher
 
 
 class _Shuffle:
     """Replaces the matcher's event ordering."""
 
-    def order(self, marks: BlockTerms, standing: TermCells, sizes: Sequence[int]) -> EventOrder:
-        events, size = len(marks.offsets) - 1, sizes[0]
+    def order(self, translated: TranslatedBlock, sizes: Sequence[int]) -> EventOrder:
+        events, size = int(translated.size[EVENTS]), sizes[0]
         rng = np.random.default_rng(events + size)
         cuts = [0]
         while cuts[-1] < events:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.chunks.masks import BlockTerms
+from tocsin.index.block.chunks.translated_block import EVENTS, TERMS, TranslatedBlock
 from tocsin.index.block.format.layout import (
     MATCH_ALL,
     EndpointArrays,
@@ -61,22 +61,6 @@ class EventOrder(NamedTuple):
     is_reordered: bool
 
 
-class TermCells(NamedTuple):
-    """The attribute and the cell of each of a block's terms.
-
-    Attributes
-    ----------
-    attribute
-        int32 [terms]: the attribute's ordinal in the segment, or -1.
-    axis, cell
-        int32 [terms]: the numeric or text axis of the value, or -1, and its cell on that axis.
-    """
-
-    attribute: Int32s
-    axis: Int32s
-    cell: Int32s
-
-
 class _Sample(NamedTuple):
     """The distinct access and secondary predicates of the sampled postings.
 
@@ -118,28 +102,26 @@ class ChunkPlanner:
         self._rows, self._postings = load_group(PredicateArrays, parts), load_group(PostingArrays, parts)
         self._axes, self._tags = load_group(EndpointArrays, parts), tags
         self._kinds = PredicateOffsets.of(self._rows, self._postings)
-        self._counts = np.zeros(self._kinds.first_in, np.int64)
+        self._counters: list[Int64s] = []  # idle arrays of zeros, so that threads can share the planner
 
-    def order(self, block_terms: BlockTerms, term_cells: TermCells, sizes: Sequence[int]) -> EventOrder:
+    def order(self, translated: TranslatedBlock, sizes: Sequence[int]) -> EventOrder:
         """Return the plan for a block. ``sizes`` lists the allowed maximum chunk sizes, ascending."""
-        events = len(block_terms.offsets) - 1
-        sort_attribute, size = self._plan(block_terms, term_cells, sizes) if events > sizes[0] else (-1, sizes[0])
+        events = translated.size.item(EVENTS)
+        sort_attribute, size = self._plan(translated, sizes) if events > sizes[0] else (-1, sizes[0])
         if sort_attribute < 0:
             return identity_order(events, size)
         key = np.empty(events, np.int64)
-        fill_keys(block_terms, term_cells, sort_attribute, key)
+        fill_keys(translated, sort_attribute, key)
         event = np.argsort(key, kind="stable")
         return EventOrder(event, chunk_boundaries(key[event], size), True)
 
-    def _plan(self, block_terms: BlockTerms, term_cells: TermCells, sizes: Sequence[int]) -> tuple[int, int]:
+    def _plan(self, translated: TranslatedBlock, sizes: Sequence[int]) -> tuple[int, int]:
         """Return the attribute to sort by, or -1, and the chunk size."""
         if len(self._postings.record_owner) < _MIN_POSTINGS:
             return -1, sizes[0]
-        events, term_counts = (
-            len(block_terms.offsets) - 1,
-            np.bincount(block_terms.term, minlength=len(block_terms.term_row)),
-        )
-        share = np.minimum(self._count_entries(term_counts, block_terms, term_cells) / events, 1.0)
+        events = translated.size.item(EVENTS)
+        term_counts = np.bincount(translated.term[: translated.offsets[events]], minlength=translated.size[TERMS])
+        share = np.minimum(self._count_entries(term_counts, translated) / events, 1.0)
         plans = [self._best_attribute(share, events, size) for size in sizes]
         best = min(range(len(sizes)), key=lambda i: plans[i][1] * (sizes[i] / sizes[0]) ** _COST_EXPONENT)
         return plans[best][0], sizes[best]
@@ -163,15 +145,20 @@ class ChunkPlanner:
         best, reads = int(gain.argmax()), float(before.sum())
         return (best, reads - float(gain[best])) if gain[best] > _MIN_GAIN * reads else (-1, reads)
 
-    def _count_entries(self, term_counts: Int64s, block_terms: BlockTerms, term_cells: TermCells) -> Float64s:
+    def _count_entries(self, term_counts: Int64s, translated: TranslatedBlock) -> Float64s:
         """Return how many of a block's entries satisfy each sampled predicate, given the count of each term."""
-        sample, count, first_in = self._sample, self._counts, self._kinds.first_in
-        count_rows(term_counts, block_terms, count)
+        sample, first_in = self._sample, self._kinds.first_in
+        try:
+            count = self._counters.pop()
+        except IndexError:
+            count = np.zeros(first_in, np.int64)
+        count_rows(term_counts, translated, count)
         listed = np.add.reduceat(count[sample.list_row], sample.list_start)
         result = np.where(sample.row < first_in, count[np.minimum(sample.row, first_in - 1)], listed)
-        count_rows(-term_counts, block_terms, count)
-        on_axis = term_cells.axis >= 0
-        pos = term_cells.axis[on_axis].astype(np.int64) << 32 | term_cells.cell[on_axis]
+        count_rows(-term_counts, translated, count)
+        self._counters.append(count)
+        on_axis = np.flatnonzero(translated.axis[: len(term_counts)] >= 0)
+        pos = translated.axis[on_axis].astype(np.int64) << 32 | translated.cell[on_axis]
         order = np.argsort(pos)
         pos, before = pos[order], np.concatenate([[0], np.cumsum(term_counts[on_axis][order])])
         first = np.searchsorted(pos, sample.axis << 32 | sample.low)
@@ -216,9 +203,9 @@ class ChunkPlanner:
         return np.stack([posted, postings.group_second[groups]])
 
 
-@lru_cache(maxsize=8)
+@lru_cache(maxsize=128)
 def identity_order(events: int, size: int) -> EventOrder:
-    """Return the block's own order in full chunks. Cached, because single-event blocks request it constantly."""
+    """Return the block's own order in full chunks. Cached, because small blocks request it constantly."""
     return EventOrder(np.arange(events), np.minimum(np.arange(0, events + size, size), events), False)
 
 
@@ -239,22 +226,22 @@ def _hit_probability(share: Float64s, size: int) -> Float64s:
 
 
 @kernel
-def count_rows(term_counts, block_terms, count):  # type: ignore[no-untyped-def]
+def count_rows(term_counts, translated, count):  # type: ignore[no-untyped-def]
     """Add ``term_counts`` (int64 [block terms]) to ``count`` (int64 [predicates]) at each predicate a term sets."""
     for term in range(len(term_counts)):
-        count[block_terms.term_row[term]] += term_counts[term]
-        count[block_terms.exists_row[term]] += term_counts[term]
-        for i in range(block_terms.test_start[term], block_terms.test_start[term + 1]):
-            count[block_terms.test_row[i]] += term_counts[term]
+        count[translated.term_row[term]] += term_counts[term]
+        count[translated.exists_row[term]] += term_counts[term]
+        for i in range(translated.test_start[term], translated.test_start[term + 1]):
+            count[translated.test_row[i]] += term_counts[term]
 
 
 @kernel
-def fill_keys(block_terms, term_cells, sort_attribute, key):  # type: ignore[no-untyped-def]
+def fill_keys(translated, sort_attribute, key):  # type: ignore[no-untyped-def]
     """Fill ``key`` (int64 [events]) with the cell and term of each event's first value of an attribute, or -1."""
     for event in range(len(key)):
         key[event] = -1
-        for entry in range(block_terms.offsets[event], block_terms.offsets[event + 1]):
-            term = block_terms.term[entry]
-            if term_cells.attribute[term] == sort_attribute:
-                key[event] = np.int64(term_cells.cell[term]) << 32 | np.int64(block_terms.term_row[term])
+        for entry in range(translated.offsets[event], translated.offsets[event + 1]):
+            term = translated.term[entry]
+            if translated.attribute[term] == sort_attribute:
+                key[event] = np.int64(translated.cell[term]) << 32 | np.int64(translated.term_row[term])
                 break

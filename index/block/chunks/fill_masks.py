@@ -1,47 +1,57 @@
-"""The kernel that prepares a chunk's masks, bitsets and weights in one call, before any posting is read."""
+"""The kernel that prepares a chunk's tables, masks, bitsets and weights in one call, before any posting is read."""
 
 from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.block.chunks.entries import fill_weights
+from tocsin.index.block.chunks.entries import fill_weights, list_known_terms, list_range_values
 from tocsin.index.block.chunks.event_bitsets import fill_bitsets, fill_chunk_bitset, reset_bitsets
 from tocsin.index.block.chunks.masks import derive_eager_lists, derive_eager_ranges, scatter
+from tocsin.index.block.chunks.range_tables import fill_range_tables
 from tocsin.index.block.sorting.radix_sort import sort_ordinals
 from tocsin.index.jit.kernel import inlined, kernel
 
+LAST_EPOCH = 2**31 - 1
+
 
 @kernel
-def fill_chunk(context, events, order, block_terms, use_bitsets):  # type: ignore[no-untyped-def]
-    """Fill the eager masks, bitsets and weights of a chunk; return the number of touched predicates.
+def fill_chunk(context, translated, order, first, stop, always_sort, use_bitsets):  # type: ignore[no-untyped-def]
+    """Start the chunk of the events ``order[first:stop]`` (int64); return the number of touched predicates.
 
-    The chunk is the ``events`` events of ``order`` (int64 [block events]) from ``context.first`` on. Bitsets pay off
-    only if most postings must be tested, not when score bounds prune most of them. Without ``use_bitsets`` they are set
-    to all ones, so they reject nothing and the masks decide.
+    Return -1 if the context's entries or range tables are too small; ``context.buffers.needed`` then has their sizes.
+    ``always_sort`` is for `list_known_terms`. Bitsets pay off only if most postings must be tested, not when score
+    bounds prune most of them. Without ``use_bitsets`` they are set to all ones, so the masks alone decide.
     """
-    chunk, buffers, first = context.chunk, context.buffers, context.first
-    touched = scatter(
-        first, first + events, order, block_terms, chunk.masks, chunk.row_epoch, chunk.epoch, buffers.touched
-    )
+    chunk, buffers, events = context.chunk, context.buffers, order[first:stop]
+    values = translated.sort_order[: list_range_values(translated, events)]
+    has_tables = fill_range_tables(translated.sort_key, translated.sort_event, values, chunk.cells, buffers.needed)
+    buffers.needed[3] = list_known_terms(translated, events, context.postings, always_sort, context.entries)
+    if not has_tables or buffers.needed[3] > len(context.entries.term):
+        return np.int64(-1)
+    if chunk.epoch[0] == LAST_EPOCH:
+        chunk.row_epoch[:], buffers.visited[:], chunk.epoch[0] = 0, 0, 0
+    chunk.epoch[0] += 1
+    chunk.exact[0] = use_bitsets and chunk.has_own_bits
+    touched = scatter(events, translated, chunk.masks, chunk.row_epoch, chunk.epoch[0], buffers.touched)
     touched = derive_eager_lists(buffers.touched, touched, chunk, context.rows)
     touched = derive_eager_ranges(buffers.touched, touched, chunk, context.rows)
     # In id order, the posting lists are read in the order in which they are stored.
     sort_ordinals(buffers.touched[:touched], len(buffers.touched), buffers.sort_scratch)
     if len(buffers.chunk_bitset):
         fill_chunk_bitset(buffers.chunk_bitset, buffers.touched, touched)
-    reset_bitsets(buffers.bitsets, events, 0 if use_bitsets else -1)
+    reset_bitsets(buffers.bitsets, len(events), 0 if use_bitsets else -1)
     if use_bitsets:
         fill_bitsets(buffers.bitsets, chunk.masks, buffers.touched, touched)
-    if _fill_plain_mask(first, events, context.entries.plain, buffers.plain) < events:
-        fill_weights(first, events, context.entries, context.postings.row_attribute, buffers.weight)
+    if _fill_plain_mask(len(events), context.entries.plain, buffers.plain) < len(events):
+        fill_weights(len(events), context.entries, context.postings.row_attribute, buffers.weight)
     return touched
 
 
 @inlined
-def _fill_plain_mask(first, events, plain, mask):  # type: ignore[no-untyped-def]
-    """Pack ``plain`` (bool [block events]) for the chunk into ``mask`` (uint64 [W]); return the number of set bits."""
+def _fill_plain_mask(events, plain, mask):  # type: ignore[no-untyped-def]
+    """Pack ``plain`` (bool [events]) into ``mask`` (uint64 [W]); return the number of set bits."""
     mask[:], n = 0, np.int64(0)
     for event in range(events):
-        mask[event >> 6] |= np.uint64(plain[first + event]) << np.uint64(event & 63)
-        n += np.int64(plain[first + event])
+        mask[event >> 6] |= np.uint64(plain[event]) << np.uint64(event & 63)
+        n += np.int64(plain[event])
     return n

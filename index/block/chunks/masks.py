@@ -12,35 +12,12 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.block.chunks.range_tables import RangeTables, range_rows, range_word
-from tocsin.index.block.format.layout import MATCH_ALL, RANGE_SKIP, Int32s, Int64s, UInt64s
+from tocsin.index.block.format.layout import MATCH_ALL, RANGE_SKIP, Bools, Int32s, UInt64s
 from tocsin.index.columns.lower_bound import lower_bound
 from tocsin.index.jit.kernel import bundle, kernel
 
 MAX_CELL = 2**31 - 2
 """An upper bound on cell numbers."""
-
-
-class BlockTerms(NamedTuple):
-    """The entries of a block and the predicates that each of its terms sets.
-
-    Attributes
-    ----------
-    offsets
-        int64 [events + 1]: event e has the entries ``offsets[e]`` to ``offsets[e + 1]``.
-    term
-        int32 [entries]: the block term of each entry.
-    term_row, exists_row
-        int32 [block terms]: the ids of the term's predicate and its attribute's ``exists`` predicate, or 0 if unused.
-    test_start, test_row
-        int64 [block terms + 1], int32: the ids of the string predicates that each term satisfies.
-    """
-
-    offsets: Int64s
-    term: Int32s
-    term_row: Int32s
-    exists_row: Int32s
-    test_start: Int64s
-    test_row: Int32s
 
 
 @bundle
@@ -54,44 +31,43 @@ class Chunk(NamedTuple):
     row_epoch
         int32 [predicates]: the epoch in which each mask was last written.
     epoch
-        The number of this chunk.
+        int32 [1]: the number of this chunk.
     first_in, first_range, first_outside
         The first id of the ``in``, range and outside predicates.
-    exact
-        Whether a set bit in an event's bitset is conclusive: bitsets are in use and each predicate has its own bit.
+    has_own_bits, exact
+        Whether each predicate has its own bit in a bitset; bool [1], whether bitsets are in use too, which makes a set
+        bit conclusive.
     cells
         The tables that answer range predicates.
     """
 
     masks: UInt64s
     row_epoch: Int32s
-    epoch: int
+    epoch: Int32s
     first_in: int
     first_range: int
     first_outside: int
-    exact: bool
+    has_own_bits: bool
+    exact: Bools
     cells: RangeTables
 
 
 @kernel
-def scatter(first, stop, order, block_terms, masks, row_epoch, epoch, touched):  # type: ignore[no-untyped-def]
-    """Scatter the events ``order[first:stop]`` into the masks; return the number of touched predicates, excluding 0.
+def scatter(events, translated, masks, row_epoch, epoch, touched):  # type: ignore[no-untyped-def]
+    """Scatter the chunk's ``events`` (int64) into the masks; return the number of touched predicates, excluding 0.
 
-    ``order`` is int64 [block events], ``masks`` uint64 [predicates, W]; ``row_epoch`` and ``touched`` are int32
-    [predicates].
+    ``masks`` is uint64 [predicates, W]; ``row_epoch`` and ``touched`` are int32 [predicates].
     """
     n = 0
-    for pos in range(first, stop):
-        event = order[pos]
-        word = (pos - first) >> 6
-        bit = np.uint64(1) << np.uint64((pos - first) & 63)
+    for pos in range(len(events)):
+        word, bit = pos >> 6, np.uint64(1) << np.uint64(pos & 63)
         masks[MATCH_ALL, word] |= bit
-        for entry in range(block_terms.offsets[event], block_terms.offsets[event + 1]):
-            term = block_terms.term[entry]
-            n = _set_bit(block_terms.term_row[term], word, bit, masks, row_epoch, epoch, touched, n)
-            n = _set_bit(block_terms.exists_row[term], word, bit, masks, row_epoch, epoch, touched, n)
-            for i in range(block_terms.test_start[term], block_terms.test_start[term + 1]):
-                n = _set_bit(block_terms.test_row[i], word, bit, masks, row_epoch, epoch, touched, n)
+        for entry in range(translated.offsets[events[pos]], translated.offsets[events[pos] + 1]):
+            term = translated.term[entry]
+            n = _set_bit(translated.term_row[term], word, bit, masks, row_epoch, epoch, touched, n)
+            n = _set_bit(translated.exists_row[term], word, bit, masks, row_epoch, epoch, touched, n)
+            for i in range(translated.test_start[term], translated.test_start[term + 1]):
+                n = _set_bit(translated.test_row[i], word, bit, masks, row_epoch, epoch, touched, n)
     return n
 
 
@@ -107,8 +83,9 @@ def _set_bit(row, word, bit, masks, row_epoch, epoch, touched, n):  # type: igno
 
 
 @kernel
-def clear(masks, touched, n):  # type: ignore[no-untyped-def]
-    """Zero the rows 0 and ``touched[:n]`` (int32) of ``masks`` (uint64 [predicates, W])."""
+def clear(context, n):  # type: ignore[no-untyped-def]
+    """End a chunk by zeroing the masks of predicate 0 and of its ``n`` touched predicates."""
+    masks, touched = context.chunk.masks, context.buffers.touched
     masks[MATCH_ALL, :] = 0
     for i in range(n):
         masks[touched[i], :] = 0
@@ -127,8 +104,8 @@ def derive_eager_lists(touched, n, chunk, rows):  # type: ignore[no-untyped-def]
             continue
         for j in range(rows.term_in_start[term_row - 1], rows.term_in_start[term_row]):
             row = chunk.first_in + rows.term_in[j]
-            if chunk.row_epoch[row] != chunk.epoch:
-                chunk.row_epoch[row] = chunk.epoch
+            if chunk.row_epoch[row] != chunk.epoch[0]:
+                chunk.row_epoch[row] = chunk.epoch[0]
                 chunk.masks[row, :] = 0
                 touched[end] = row
                 end += 1
@@ -144,9 +121,9 @@ def derive_eager_ranges(touched, n, chunk, rows):  # type: ignore[no-untyped-def
     Append the non-empty ones to ``touched[:n]`` (int32 [predicates]) and return its new length.
     """
     outside = chunk.first_outside - chunk.first_range
-    for axis in range(len(chunk.cells.size)):
+    for axis in chunk.cells.occupied[1 : 1 + chunk.cells.occupied[0]]:
         j, stop = rows.ladder_range_start[axis], rows.ladder_range_start[axis + 1]
-        if j == stop or chunk.cells.size[axis] == 0:
+        if j == stop:
             continue
         if rows.ladder_range[j] < outside:
             n = _derive_axis(touched, n, chunk, rows, axis, j, stop)
@@ -197,7 +174,7 @@ def _derive_range(touched, n, chunk, rows, i):  # type: ignore[no-untyped-def]
 def derive(row, chunk, rows):  # type: ignore[no-untyped-def]
     """Compute the mask of an ``in``, range or outside predicate for this epoch; return whether it is nonzero."""
     masks = chunk.masks
-    chunk.row_epoch[row] = chunk.epoch
+    chunk.row_epoch[row] = chunk.epoch[0]
     masks[row, :] = 0
     if row < chunk.first_range:
         i = row - chunk.first_in

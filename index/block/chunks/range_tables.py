@@ -35,8 +35,9 @@ class RangeTables(NamedTuple):
         int64 [axes]: the axis's first row in ``masks``. For n cells, the first n rows are the cells' own masks. They
         are followed either by n + 1 prefix rows, row i being the OR of the first i cells, or by sparse-table levels k =
         1, 2, ... of n rows each, row i being the OR of the cells i to i + 2**k - 1, clipped to n.
-    lookup_start, shift
-        int64 [axes + 1], int64 [axes]: the axis's offset in ``lookup``. Slot g covers the cells from ``g << shift`` on.
+    shift
+        int64 [axes]: slot g of an axis covers the cells from ``g << shift`` on. Its slots start at `LOOKUP_SLOTS` times
+        its ``first``.
     lookup
         int32: for each slot, the position of the first occupied cell that is not below the slot.
     cell
@@ -47,124 +48,120 @@ class RangeTables(NamedTuple):
         int64 [axes]: the axis's row in ``event_cell``. Unoccupied axes share row 0, which is all -1.
     event_cell
         int32 [occupied axes + 1, 64 W + 1]: each event's cell, or -1. Undefined for multi-valued axes.
+    occupied
+        int64 [axes + 1]: the number of occupied axes, and then those axes. No other axis is read or written.
     seen
-        uint64 [axes, W]: scratch space for the events that have a value on each axis.
+        uint64 [W]: scratch space for the events that have a value on an axis.
     """
 
     first: Int64s
     size: Int64s
     multi_valued: UInt64s
     table: Int64s
-    lookup_start: Int64s
     shift: Int64s
     lookup: Int32s
     cell: Int32s
     masks: UInt64s
     row: Int64s
     event_cell: Int32s
+    occupied: Int64s
     seen: UInt64s
 
     @classmethod
     def allocate(cls, axes: int, words: int, cells: int, rows: int, occupied_axes: int) -> RangeTables:
         """Allocate tables for `fill_range_tables`, with space for these numbers of cells, table rows and axes."""
         first, size, table, shift, row = np.zeros((5, axes), np.int64)
+        event_cell = np.empty((occupied_axes + 1, 64 * words + 1), np.int32)
+        event_cell[0] = -1
         return cls(
             first,
             size,
             np.zeros(axes, np.uint64),
             table,
-            np.zeros(axes + 1, np.int64),
             shift,
             np.empty(LOOKUP_SLOTS * cells, np.int32),
             np.empty(cells, np.int32),
             np.empty((rows, words), np.uint64),
             row,
-            np.empty((occupied_axes + 1, 64 * words + 1), np.int32),
-            np.empty((axes, words), np.uint64),
+            event_cell,
+            np.zeros(axes + 1, np.int64),
+            np.empty(words, np.uint64),
         )
 
 
 @kernel
-def fill_range_tables(position, event, order, first, tables):  # type: ignore[no-untyped-def]
-    """Build the tables of the chunk that starts at event ``first``, if they have enough space.
+def fill_range_tables(position, event, order, tables, needed):  # type: ignore[no-untyped-def]
+    """Build the tables of a chunk if they have enough space, and return whether they have.
 
     Parameters
     ----------
     position, event
-        int64, int32 [entries]: ``axis << 32 | cell`` and the event of each value that falls on an axis.
+        int64, int32: ``axis << 32 | cell`` and the event of each value that falls on an axis.
     order
-        int64 [entries]: the indices that sort ``position``.
-
-    Returns
-    -------
-    fits, needed
-        Whether the tables were built, and the last three arguments of `RangeTables.allocate` with which they would be.
+        int32 [values]: the indices that sort ``position``.
+    needed
+        int64: gets the last three arguments of `RangeTables.allocate` with which the tables fit.
     """
-    _count_cells(position, event, order, first, tables)
-    needed = _lay_out(tables.size, tables.multi_valued, tables.first, tables.table, tables.lookup_start, tables.row)
-    cells, rows, occupied_axes = needed
-    fits = cells <= len(tables.cell) and rows <= len(tables.masks) and occupied_axes < len(tables.event_cell)
-    if fits:
-        tables.masks[:rows] = 0
-        tables.event_cell[: occupied_axes + 1] = -1
-        _fill(position, event, order, first, tables)
-    return fits, needed
-
-
-@kernel
-def _count_cells(position, event, order, first, tables):  # type: ignore[no-untyped-def]
-    """Count each axis's distinct cells and flag multi-valued axes."""
-    seen, before = tables.seen, np.int64(-1)
-    tables.size[:], tables.multi_valued[:], seen[:] = 0, 0, 0
-    for i in order:
-        axis, own = position[i] >> 32, event[i] - first
-        tables.size[axis] += np.int64(position[i] != before)
-        word, bit, before = own >> 6, np.uint64(1) << np.uint64(own & 63), position[i]
-        if seen[axis, word] & bit:
-            tables.multi_valued[axis] = ~np.uint64(0)
-        seen[axis, word] |= bit
-
-
-@kernel
-def _lay_out(size, multi_valued, first, table, lookup_start, row):  # type: ignore[no-untyped-def]
-    """Compute the per-axis offsets of `RangeTables`; return the numbers of cells, table rows and occupied axes."""
-    cells, rows, used = np.int64(0), np.int64(0), np.int64(0)
-    for axis in range(len(size)):
-        n, levels = size[axis], 0
+    _count_cells(position, event, order, tables)
+    axes, cells, rows = tables.occupied[1 : 1 + tables.occupied[0]], np.int64(0), np.int64(0)
+    for used, axis in enumerate(axes):
+        n, levels = tables.size[axis], 0
         while n >> levels:
             levels += 1
-        first[axis], table[axis], lookup_start[axis + 1] = cells, rows, LOOKUP_SLOTS * (cells + n)
-        cells, rows = cells + n, rows + (levels * n if multi_valued[axis] else 2 * n + 1)
-        used += np.int64(n > 0)
-        row[axis] = used if n else 0
-    return cells, rows, used
+        tables.first[axis], tables.table[axis], tables.row[axis] = cells, rows, used + 1
+        cells, rows = cells + n, rows + (levels * n if tables.multi_valued[axis] else 2 * n + 1)
+    needed[0], needed[1], needed[2] = cells, rows, len(axes)
+    if cells > len(tables.cell) or rows > len(tables.masks) or len(axes) >= len(tables.event_cell):
+        return False
+    tables.masks[:rows] = 0
+    tables.event_cell[1 : len(axes) + 1] = -1
+    _fill_cells(position, event, order, tables)
+    for axis in axes:
+        if tables.multi_valued[axis]:
+            _fill_levels(tables.table[axis], tables.size[axis], tables.masks)
+        else:
+            _fill_prefixes(tables.table[axis], tables.size[axis], tables.masks)
+        _fill_lookup(axis, tables)
+    return True
 
 
 @kernel
-def _fill(position, event, order, first, tables):  # type: ignore[no-untyped-def]
-    """Fill tables that are laid out and cleared."""
+def _count_cells(position, event, order, tables):  # type: ignore[no-untyped-def]
+    """List the occupied axes in place of the last chunk's, count their distinct cells, and flag multi-valued ones."""
+    occupied, seen, before = tables.occupied, tables.seen, np.int64(-1)
+    for axis in occupied[1 : 1 + occupied[0]]:
+        tables.size[axis], tables.multi_valued[axis], tables.row[axis] = 0, 0, 0
+    occupied[0] = 0
+    for i in order:
+        axis = position[i] >> 32
+        if axis != before >> 32:
+            occupied[0] += 1
+            occupied[occupied[0]], seen[:] = axis, 0
+        tables.size[axis] += np.int64(position[i] != before)
+        word, bit, before = event[i] >> 6, np.uint64(1) << np.uint64(event[i] & 63), position[i]
+        if seen[word] & bit:
+            tables.multi_valued[axis] = ~np.uint64(0)
+        seen[word] |= bit
+
+
+@kernel
+def _fill_cells(position, event, order, tables):  # type: ignore[no-untyped-def]
+    """Write the cells and their own masks to tables that are laid out and cleared."""
     pos, before = np.int64(-1), np.int64(-1)
     for i in order:
-        axis, own = position[i] >> 32, event[i] - first
+        axis, own = position[i] >> 32, event[i]
         pos, before = pos + np.int64(position[i] != before), position[i]
         tables.cell[pos] = tables.event_cell[tables.row[axis], own] = position[i] & _CELL
         row = tables.table[axis] + pos - tables.first[axis]
         tables.masks[row, own >> 6] |= np.uint64(1) << np.uint64(own & 63)
-    _fill_tables(tables.size, tables.multi_valued, tables.table, tables.masks)
-    _fill_lookup(tables.first, tables.size, tables.cell, tables.lookup_start, tables.shift, tables.lookup)
 
 
 @kernel
-def _fill_tables(count, multi_valued, table, masks):  # type: ignore[no-untyped-def]
-    """Build each axis's prefix-OR table or sparse table from the masks of its cells."""
-    for axis in range(len(count)):
-        if multi_valued[axis]:
-            _fill_levels(table[axis], count[axis], masks)
-            continue
-        begin, n = table[axis], count[axis]
-        for i in range(n):
-            for x in range(masks.shape[1]):
-                masks[begin + n + i + 1, x] = masks[begin + n + i, x] | masks[begin + i, x]
+def _fill_prefixes(begin, n, masks):  # type: ignore[no-untyped-def]
+    """Build a prefix-OR table over the ``n`` rows of ``masks`` (uint64 [rows, W]) from ``begin`` on."""
+    for i in range(n):
+        for x in range(masks.shape[1]):
+            masks[begin + n + i + 1, x] = masks[begin + n + i, x] | masks[begin + i, x]
 
 
 @kernel
@@ -180,20 +177,16 @@ def _fill_levels(level, n, masks):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _fill_lookup(first, count, cell, lookup_start, shift, lookup):  # type: ignore[no-untyped-def]
+def _fill_lookup(axis, tables):  # type: ignore[no-untyped-def]
     """Build the direct-address table that maps the high bits of a cell to a position among the occupied cells."""
-    for axis in range(len(count)):
-        n, start, slots = count[axis], first[axis], lookup_start[axis + 1] - lookup_start[axis]
-        shift[axis] = 0
-        if n == 0:
-            continue
-        while cell[start + n - 1] >> shift[axis] >= slots:
-            shift[axis] += 1
-        pos = 0
-        for slot in range(slots):
-            while pos < n and cell[start + pos] >> shift[axis] < slot:
-                pos += 1
-            lookup[lookup_start[axis] + slot] = pos
+    n, start, cell, shift, pos = tables.size[axis], tables.first[axis], tables.cell, 0, 0
+    while cell[start + n - 1] >> shift >= LOOKUP_SLOTS * n:
+        shift += 1
+    tables.shift[axis] = shift
+    for slot in range(LOOKUP_SLOTS * n):
+        while pos < n and cell[start + pos] >> shift < slot:
+            pos += 1
+        tables.lookup[LOOKUP_SLOTS * start + slot] = pos
 
 
 @inlined
@@ -228,11 +221,10 @@ def range_word(a, b, x, multi_valued, masks):  # type: ignore[no-untyped-def]
 @inlined
 def _find_cell(cell, axis, cells):  # type: ignore[no-untyped-def]
     """Return the position of the first occupied cell not below ``cell``: a table lookup, then a linear scan."""
-    slot = cells.lookup_start[axis] + (cell >> cells.shift[axis])
-    n, first = cells.size[axis], cells.first[axis]
-    if slot >= cells.lookup_start[axis + 1]:
+    slot, n, first = cell >> cells.shift[axis], cells.size[axis], cells.first[axis]
+    if slot >= LOOKUP_SLOTS * n:
         return n
-    pos = np.int64(cells.lookup[slot])
+    pos = np.int64(cells.lookup[LOOKUP_SLOTS * first + slot])
     while pos < n and cells.cell[first + pos] < cell:
         pos += 1
     return pos

@@ -13,7 +13,9 @@ from tocsin.index.block.format.layout import EndpointArrays, Int32s
 from tocsin.index.block.simd.prefetch import prefetch
 from tocsin.index.columns.byte_rows import compare
 from tocsin.index.columns.lower_bound import lower_bound
-from tocsin.index.columns.terms import DictionaryArrays, find_key, home_slot
+from tocsin.index.columns.terms import Dictionary, DictionaryArrays, find_key, home_slot
+from tocsin.index.contract.arrays import load_group, read_only
+from tocsin.index.contract.engine import Parts
 from tocsin.index.jit.kernel import bundle, inlined, kernel
 
 _LOOKUP_BATCH = 32
@@ -35,8 +37,10 @@ class TermTables(NamedTuple):
         The term dictionary and the endpoints of the axes.
     exists_row
         int32 [attributes]: the id of each attribute's ``exists`` predicate, or 0.
-    number_axis, text_axis
-        int32 [attributes]: each attribute's numeric and text axis, or -1.
+    number_axis, text_axis, term_axis
+        int32 [attributes]: each attribute's numeric, text and term axis, or -1.
+    longest
+        int32 [attributes]: the length of each attribute's longest term.
     """
 
     terms: DictionaryArrays
@@ -44,35 +48,70 @@ class TermTables(NamedTuple):
     exists_row: Int32s
     number_axis: Int32s
     text_axis: Int32s
+    term_axis: Int32s
+    longest: Int32s
+
+    @classmethod
+    def of(cls, parts: Parts, attributes: int) -> TermTables:
+        """Derive the tables from a segment's arrays, with space for this many attributes."""
+        terms, endpoints = Dictionary.of(parts, "term").held, load_group(EndpointArrays, parts)
+        numbers, texts, longest = (
+            len(endpoints.number_attribute),
+            len(endpoints.text_attribute),
+            np.zeros(attributes, np.int32),
+        )
+        _fill_longest(terms, longest)
+        return cls(
+            terms,
+            endpoints,
+            exists_row=np.maximum(_inverse(read_only(parts, "exists_attribute"), 1 + len(terms.tags), attributes), 0),
+            number_axis=_inverse(endpoints.number_attribute, 0, attributes),
+            text_axis=_inverse(endpoints.text_attribute, numbers, attributes),
+            term_axis=_inverse(read_only(parts, "member_attribute"), numbers + texts, attributes),
+            longest=longest,
+        )
+
+
+def _inverse(attributes: Int32s, first: int, size: int) -> Int32s:
+    """Map each attribute ordinal to ``first`` plus its index in ``attributes``, or to -1."""
+    inverse = np.full(size, -1, np.int32)
+    inverse[attributes] = np.arange(first, first + len(attributes))
+    return inverse
 
 
 @kernel
-def look_up_terms(tables, attribute, keys, offsets, term_row, exists_row, axis, cell):  # type: ignore[no-untyped-def]
-    """Look up a block's terms in the term dictionary and on the axes.
-
-    Parameters
-    ----------
-    attribute
-        int32 [terms]: the ordinal of each term's attribute, or -1.
-    keys, offsets
-        uint8, int64 [terms + 1]: the canonical bytes of the values.
-    term_row, exists_row, axis, cell
-        int32 [terms]: the outputs; see `tocsin.index.block.chunks.masks.BlockTerms` and
-        `tocsin.index.block.chunks.event_order.TermCells`.
-    """
-    _find_rows(tables.terms, attribute, keys, offsets, term_row)
-    for term in range(len(attribute)):
-        known, start, stop = attribute[term], offsets[term], offsets[term + 1]
-        exists_row[term], axis[term], cell[term] = tables.exists_row[known] if known >= 0 else 0, -1, 0
-        if known < 0 or start == stop:  # NaN has no bytes, and no cell
+def look_up_terms(tables, translated, first, stop):  # type: ignore[no-untyped-def]
+    """Fill in the predicates and cells of the terms ``first`` to ``stop`` of a translated block, from their keys."""
+    attribute, keys, offsets, axis, cell = (
+        translated.attribute,
+        translated.keys,
+        translated.key_offsets,
+        translated.axis,
+        translated.cell,
+    )
+    for term in range(first, stop):  # a key that is longer than all terms is not hashed; ``cell`` holds the tag for now
+        known = attribute[term]
+        cell[term] = known if known >= 0 and offsets[term + 1] - offsets[term] <= tables.longest[known] else -1
+    _find_rows(tables.terms, cell[first:stop], keys, offsets[first:], translated.term_row[first:])
+    for term in range(first, stop):
+        known, start, end = attribute[term], offsets[term], offsets[term + 1]
+        translated.exists_row[term] = tables.exists_row[known] if known >= 0 else 0
+        translated.term_axis[term], axis[term], cell[term] = tables.term_axis[known] if known >= 0 else -1, -1, 0
+        if known < 0 or start == end:  # NaN has no bytes, and no cell
             continue
         if keys[start] == _TEXT and tables.text_axis[known] >= 0:
             axis[term] = tables.text_axis[known]
-            cell[term] = _locate_text(tables.endpoints, axis[term], keys, start + 1, stop)
+            cell[term] = _locate_text(tables.endpoints, axis[term], keys, start + 1, end)
         elif (keys[start] == _INTEGER or keys[start] == _DOUBLE) and tables.number_axis[known] >= 0:
             axis[term] = tables.number_axis[known]
             double, remainder = _read_number(keys, start)
             cell[term] = _locate_number(tables.endpoints, axis[term], double, remainder)
+
+
+@kernel
+def _fill_longest(terms, longest):  # type: ignore[no-untyped-def]
+    for term in range(len(terms.tags)):
+        longest[terms.tags[term]] = max(longest[terms.tags[term]], terms.offsets[term + 1] - terms.offsets[term])
 
 
 @kernel

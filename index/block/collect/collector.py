@@ -27,8 +27,8 @@ class Collector:
 
     Parameters
     ----------
-    context, events
-        The chunk's match context and its number of events.
+    context, first, events
+        The chunk's match context, its first event in matching order, and its number of events.
     buffer
         The buffer that the traversal fills first.
     expected
@@ -40,9 +40,9 @@ class Collector:
         The largest capacity, in hits, that was required.
     """
 
-    def __init__(self, context: MatchContext, events: int, buffer: HitBuffer, expected: int) -> None:
+    def __init__(self, context: MatchContext, first: int, events: int, buffer: HitBuffer, expected: int) -> None:
         self._context, self._events, self._lanes = context, events, (0,) * buffer.mask.shape[1]
-        self._buffer, self._expected = buffer, expected
+        self._first, self._buffer, self._expected = first, buffer, expected
         self._hits, self._size, self._matches = _hits_of(buffer), 0, 0
         self._partitioner: MatchPartitioner | None = None
         self._is_direct = True
@@ -84,13 +84,13 @@ class Collector:
         parts = self._collect_hits() if self._size else []
         if self._partitioner is not None:
             rows = sort_matches(self._context.ordinal_lists.subscriptions, [self._partitioner.runs()])
-            parts.append(SortedPart.of(rows, self._context.first, self._events))
+            parts.append(SortedPart(self._first, rows.matches(self._events)))
         return parts
 
     def _collect_hits(self) -> list[Part]:
         """Collect the hits densely or sparsely, or expand them into single matches."""
         hits, size, events = self._hits, self._size, self._events
-        first, ordinal_lists, buffers = self._context.first, self._context.ordinal_lists, self._context.buffers
+        first, ordinal_lists, buffers = self._first, self._context.ordinal_lists, self._context.buffers
         ordinal_count = int(sum_ordinals(hits.ref, size, ordinal_lists.start))
         is_shared = self._matches >= MIN_EVENTS_PER_ORDINAL * ordinal_count
         if not is_shared and (part := collect_sparse(hits, size, ordinal_lists, buffers.selections, first, events)):
@@ -99,7 +99,7 @@ class Collector:
         if is_shared:
             return [collect_dense(hits, size, ordinal_count, ordinal_lists, first, events)]
         singles = SingleMatches.of(self._matches)
-        count = expand_hits(self._lanes, first, ordinal_lists, hits, size, buffers.scored, singles, 0)
+        count = expand_hits(self._lanes, ordinal_lists, hits, size, buffers.scored, singles, 0)
         self._add_singles(singles, count)
         return []
 
@@ -112,7 +112,7 @@ class Collector:
     def _add_singles(self, singles: SingleMatches, count: int) -> None:
         if count:
             if self._partitioner is None:
-                self._partitioner = MatchPartitioner(self._context.first, self._events)
+                self._partitioner = MatchPartitioner(0, self._events)
             self._partitioner.add(singles.event[:count], singles.ref[:count], singles.score[:count])
 
 

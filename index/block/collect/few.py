@@ -1,16 +1,16 @@
-"""Sorts the matches of a small chunk in two kernel calls, with scratch arrays that are allocated once.
+"""Collects a chunk that has few matches in two kernel calls, with scratch arrays that are allocated once.
 
-The other ways to collect matches allocate and sort with NumPy. For a single event, those calls take longer than the
-traversal itself.
+The other ways to collect matches take less time per match, but they allocate and sort with NumPy.
 """
 
 from __future__ import annotations
 
-from functools import cached_property
+from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.collect.results import SortedPart
+from tocsin.index.block.format.layout import Int32s, Int64s
+from tocsin.index.block.sorting.index_sort import RADIX, sort_by_key
 from tocsin.index.block.traversal.context import MatchContext
 from tocsin.index.block.traversal.hits import (
     HitBuffer,
@@ -22,79 +22,74 @@ from tocsin.index.block.traversal.hits import (
     score_hits,
 )
 from tocsin.index.contract.matches import Matches
-from tocsin.index.jit.kernel import inlined, kernel
+from tocsin.index.jit.kernel import bundle, kernel
 from tocsin.index.jit.prepared import prepared
 
-MAX_MATCHES = 256
+MAX_MATCHES = 4096
 """The largest number of matches that is sorted here."""
 
-_LANES = (0,)
-"""Only chunks of up to 64 events are collected here, so the kernels are compiled for one mask width."""
-
-_GAPS = (57, 23, 10, 4, 1)
-"""Ciura's gap sequence for Shell sort."""
+_NO_ORDINALS, _NO_SCORES = np.zeros(0, np.int32), np.zeros(0, np.int64)
 
 
-class SmallChunkCollector:
-    """Collects chunks with few events and few matches. One instance serves all chunks of a matcher."""
+@bundle
+class _SortSpace(NamedTuple):
+    key: Int64s
+    order: Int32s
+    spare: Int32s
 
-    def accepts(self, words: int, counts: HitCounts) -> bool:
-        """Return whether a chunk with this mask width and these counts in total can be collected."""
-        return words == len(_LANES) and counts.all <= MAX_MATCHES
 
-    def collect(self, context: MatchContext, events: int, buffer: HitBuffer, counts: HitCounts) -> SortedPart:
-        """Return the sorted, distinct matches of an open chunk of ``events`` events, whose hits are in ``buffer``."""
-        hits, singles = self._scratch
-        size, count = score_hits(_LANES, counts.hits, context, buffer, hits, 0, singles)
-        begin = np.zeros(events + 1, np.int64)
-        subscription, score = np.empty(counts.all, np.int32), np.empty(counts.all, np.int64)
-        first, lists = context.first, context.ordinal_lists
-        count = _sort_hits(first, lists, context.buffers, hits, size, singles, count, begin, subscription, score)
-        return SortedPart(first, Matches(begin, subscription[:count], score[:count]))
+class FewMatchesCollector:
+    """Collects chunks of one mask width with up to `MAX_MATCHES` matches. One thread may use it at a time."""
 
-    @cached_property
-    def _scratch(self) -> tuple[Hits, SingleMatches]:
+    def __init__(self, words: int) -> None:
+        self._lanes = (0,) * words
         # Every hit has a match. `score_hits` writes a hit before it decides whether to keep it.
-        return prepared(Hits.of(MAX_MATCHES + 1, len(_LANES))), prepared(SingleMatches.of(MAX_MATCHES))
+        self._hits, self._singles = prepared(Hits.of(MAX_MATCHES + 1, words)), prepared(SingleMatches.of(MAX_MATCHES))
+        self._space = prepared(
+            _SortSpace(np.empty(MAX_MATCHES, np.int64), *np.empty((2, MAX_MATCHES + RADIX), np.int32))
+        )
+
+    def collect(self, context: MatchContext, events: int, buffer: HitBuffer, counts: HitCounts) -> Matches:
+        """Return the sorted, distinct matches of an open chunk of ``events`` events, whose hits are in ``buffer``."""
+        begin = np.zeros(events + 1, np.int64)
+        if not counts.hits:
+            return Matches(begin, _NO_ORDINALS, _NO_SCORES)
+        lanes, hits, singles = self._lanes, self._hits, self._singles
+        size, count = score_hits(lanes, counts.hits, context, buffer, hits, 0, singles)
+        subscription, score = np.empty(counts.all, np.int32), np.empty(counts.all, np.int64)
+        count = _sort_hits(lanes, context, hits, size, singles, count, self._space, begin, subscription, score)
+        if count < counts.all:
+            subscription, score = subscription[:count], score[:count]
+        return Matches(begin, subscription, score)
 
 
 @kernel
-def _sort_hits(first, ordinal_lists, buffers, hits, size, singles, count, begin, subscription, score):  # type: ignore[no-untyped-def]
-    """Write ``size`` scored hits and ``count`` single matches to the arrays of a `Matches`; return its length.
+def _sort_hits(lanes, context, hits, size, singles, count, space, begin, subscription, score):  # type: ignore[no-untyped-def]
+    """Write ``size`` scored hits and ``count`` single matches to the arrays of a `Matches`; return its length."""
+    make_all_dense(lanes, hits, size, context.buffers.selections)
+    count = expand_hits(lanes, context.ordinal_lists, hits, size, context.buffers.scored, singles, count)
+    return _sort_singles(singles, count, space, begin, subscription, score)
 
-    ``begin`` must be zero. Only the highest score of a multi-clause subscription is kept.
-    """
-    make_all_dense(_LANES, hits, size, buffers.selections)
-    count = expand_hits(_LANES, first, ordinal_lists, hits, size, buffers.scored, singles, count)
-    _shell_sort(singles, count)
-    n, i = np.int64(0), np.int64(0)
+
+@kernel
+def _sort_singles(singles, count, space, begin, subscription, score):  # type: ignore[no-untyped-def]
+    """Sort by event and ordinal, keep the highest score of each subscription, and then sort each event by score."""
+    key, order = space.key, space.order
+    for i in range(count):
+        key[i], order[i] = np.int64(singles.event[i]) << 32 | np.int64(singles.ref[i] >> 1), i
+    sort_by_key(key, order[:count], space.spare)
+    n, i = 0, 0
     for event in range(len(begin) - 1):
-        while i < count and singles.event[i] == first + event:
-            ref = singles.ref[i]
-            if not (ref & 1 and _contains(subscription, begin[event], n, ref >> 1)):
-                subscription[n], score[n] = ref >> 1, singles.score[i]
+        while i < count and singles.event[order[i]] == event:
+            match = order[i]
+            if n > begin[event] and singles.ref[order[n - 1]] == singles.ref[match]:
+                key[order[n - 1]] = min(key[order[n - 1]], ~singles.score[match])
+            else:
+                order[n], key[match] = match, ~singles.score[match]
                 n += 1
             i += 1
+        sort_by_key(key, order[begin[event] : n], space.spare)
         begin[event + 1] = n
+    for i in range(n):
+        subscription[i], score[i] = singles.ref[order[i]] >> 1, ~key[order[i]]
     return n
-
-
-@inlined
-def _shell_sort(singles, count):  # type: ignore[no-untyped-def]
-    """Sort the first ``count`` single matches by event, descending score and ascending ref."""
-    events, refs, scores = singles.event, singles.ref, singles.score
-    for gap in _GAPS:
-        for i in range(gap, count):
-            event, ref, score, j = events[i], refs[i], scores[i], i
-            while j >= gap and (event, ~score, ref) < (events[j - gap], ~scores[j - gap], refs[j - gap]):
-                events[j], refs[j], scores[j] = events[j - gap], refs[j - gap], scores[j - gap]
-                j -= gap
-            events[j], refs[j], scores[j] = event, ref, score
-
-
-@inlined
-def _contains(values, start, stop, value):  # type: ignore[no-untyped-def]
-    found = False
-    for i in range(start, stop):  # no early exit, so that the loop is vectorized
-        found |= values[i] == value
-    return found

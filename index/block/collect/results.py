@@ -15,7 +15,7 @@ from tocsin.index.block.chunks.event_order import EventOrder
 from tocsin.index.block.format.layout import Int32s, Int64s
 from tocsin.index.block.simd import allocation
 from tocsin.index.columns.slices import starts_of
-from tocsin.index.contract.matches import Matches, MatchRows
+from tocsin.index.contract.matches import Matches
 from tocsin.index.jit.kernel import kernel
 
 
@@ -62,12 +62,6 @@ class SortedPart(NamedTuple):
 
     first: int
     matches: Matches
-
-    @classmethod
-    def of(cls, rows: MatchRows, first: int, events: int) -> SortedPart:
-        """Wrap the rows of ``events`` events from ``first`` on."""
-        begin = rows.event.searchsorted(np.arange(first, first + events + 1, dtype=np.int32))
-        return cls(first, Matches(begin, rows.subscription, rows.score))
 
     @property
     def counts(self) -> Int64s:

@@ -11,8 +11,8 @@ from tocsin.index.jit.kernel import kernel
 
 def collect_heaps(heaps: TopKHeaps) -> Matches:
     """Return the matches of a chunk whose events all have heaps. This sorts the heaps in place."""
-    capacity = len(heaps.ref)
-    begin = np.empty(len(heaps.start), np.int64)
+    events = heaps.events.item()
+    begin, capacity = np.empty(events + 1, np.int64), heaps.start.item(events)
     subscription, score = np.empty(capacity, np.int32), np.empty(capacity, np.int64)
     count = _write_heaps(heaps, begin, subscription, score)
     return Matches(begin, subscription[:count], score[:count])
@@ -22,7 +22,7 @@ def collect_heaps(heaps: TopKHeaps) -> Matches:
 def _write_heaps(heaps, begin, subscription, score):  # type: ignore[no-untyped-def]
     """Heapsort each event's matches into the arrays of a `Matches`, highest score first; return their number."""
     n = begin[0] = np.int64(0)
-    for event in range(len(heaps.size)):
+    for event in range(len(begin) - 1):
         start = heaps.start[event]
         sort_heap(heaps, event)
         for i in range(heaps.size[event]):

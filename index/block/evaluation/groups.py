@@ -99,7 +99,7 @@ def _prefetch_rows(i, n, first, touched, signature, masks, postings):  # type: i
 @kernel
 def _select_shared(context, n, end):  # type: ignore[no-untyped-def]
     """Append each shared group once if its access set contains predicate 0 or a touched predicate."""
-    postings, epoch, buffers = context.postings, context.chunk.epoch, context.buffers
+    postings, epoch, buffers = context.postings, context.chunk.epoch[0], context.buffers
     touched, visited, group_ids, group_rows = buffers.touched, buffers.visited, buffers.group_ids, buffers.group_rows
     first = postings.group_start[-1]
     for i in range(-1, n):

@@ -95,7 +95,7 @@ def _test_literal(event, word, words, k, chunk, buffers):  # type: ignore[no-unt
     if not check_mask:
         positions = np.int64(buffers.bitsets.shape[1] - BITSET_PADDING - 1)
         bit = buffers.bitsets[event, (row >> 6) & positions] >> np.uint64(row & 63) & np.uint64(1)
-        check_mask = bit != np.uint64(0) and not chunk.exact
+        check_mask = bit != np.uint64(0) and not chunk.exact[0]
     if check_mask:
         bit = chunk.masks[row, event >> 6] >> np.uint64(event & 63) & np.uint64(1)
     return np.int64(bit) != (word >> 1) & 1
@@ -113,7 +113,7 @@ def evaluate_event(event, words, k, stop, chunk, buffers):  # type: ignore[no-un
         word = np.int64(words[k])
         k += 1
         if word >= 0:
-            if word & LAZY and chunk.row_epoch[word >> ROW_SHIFT] != chunk.epoch:
+            if word & LAZY and chunk.row_epoch[word >> ROW_SHIFT] != chunk.epoch[0]:
                 return word >> ROW_SHIFT
             union = union or _test_literal(event, word, words, k, chunk, buffers)
             k += 3 if word & INTERVAL else 0
@@ -164,7 +164,7 @@ def evaluate_mask(lanes, words, k, stop, n, chunk, buffers):  # type: ignore[no-
         k += 1
         if word >= 0:
             row = word >> ROW_SHIFT
-            if word & LAZY and chunk.row_epoch[row] != chunk.epoch:
+            if word & LAZY and chunk.row_epoch[row] != chunk.epoch[0]:
                 return row
             if word & INTERVAL:
                 _fill_range_mask(lanes, words[k], words[k + 1], words[k + 2], chunk, buffers.range)

@@ -29,7 +29,7 @@ def count_selected_terms(size, context):  # type: ignore[no-untyped-def]
     """Return the total number of terms of the first ``size`` events in ``buffers.selected``."""
     start, terms = context.entries.start, np.int64(0)
     for i in range(size):
-        event = context.first + context.buffers.selected[i]
+        event = context.buffers.selected[i]
         terms += start[event + 1] - start[event]
     return terms
 
@@ -39,7 +39,7 @@ def set_term_bits(size, value, context):  # type: ignore[no-untyped-def]
     """Set bit i of ``buffers.term_bits`` (uint32 [terms]) for each term of selected event i, or zero those terms."""
     entries, bits = context.entries, context.buffers.term_bits
     for i in range(size):
-        event = context.first + context.buffers.selected[i]
+        event = context.buffers.selected[i]
         for entry in range(entries.start[event], entries.start[event + 1]):
             term = entries.term[entry]
             bits[term] = bits[term] | np.uint32(1 << i) if value else 0

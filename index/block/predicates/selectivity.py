@@ -40,6 +40,12 @@ SMALLEST_BAND = 0.01
 STRING_TEST = 0.05
 """The prior for a regular expression or substring predicate."""
 
+HITS_PER_VALUE = 4.0
+"""If an attribute has many substrings, patterns or text bands, a value is assumed to satisfy this many of each kind."""
+
+SHORT_TEXT = 3
+"""A substring of up to this many characters is common, however many others there are."""
+
 PRIOR_EVENTS = 32.0
 """The weight of the prior, as a number of observed events."""
 
@@ -69,6 +75,11 @@ class SelectivityEstimator:
 
     def __init__(self, vocabulary: Vocabulary, ranges: Ranges, statistics: EventStatistics | None = None) -> None:
         self._term_counts = Counter(attribute for attribute, _, _ in vocabulary.terms)
+        self._test_counts = Counter(
+            (type(p), p.attribute)
+            for p in vocabulary.predicates
+            if isinstance(p, MatchesPattern | ContainsText) or (isinstance(p, InRange) and _is_band(p))
+        )
         self._time = vocabulary.attributes.get(TIME_ATTRIBUTE)
         self._ranges = ranges
         self._terms = list(vocabulary.terms)
@@ -96,11 +107,15 @@ class SelectivityEstimator:
         if isinstance(predicate, Present):
             return PRESENT
         if isinstance(predicate, MatchesPattern | ContainsText):
-            return STRING_TEST
+            is_short = isinstance(predicate, ContainsText) and len(predicate.text) <= SHORT_TEXT
+            return STRING_TEST if is_short else min(STRING_TEST, self._share_of_hits(predicate))
         if isinstance(predicate, Outside):
             return 1 - 1 / (self._term_counts[predicate.attribute] + 1)
-        band = predicate.text and len(predicate.bounds) == 2
-        return max(SMALLEST_BAND if band else SMALLEST_RANGE, self._ranges.share(predicate))
+        smallest = min(SMALLEST_BAND, self._share_of_hits(predicate)) if _is_band(predicate) else SMALLEST_RANGE
+        return max(smallest, self._ranges.share(predicate))
+
+    def _share_of_hits(self, predicate: MatchesPattern | ContainsText | InRange) -> float:
+        return HITS_PER_VALUE / self._test_counts[type(predicate), predicate.attribute]
 
     def _observed(
         self,
@@ -137,6 +152,10 @@ class SelectivityEstimator:
             rare[attribute] if share is None else share
             for (attribute, _, _), share in zip(self._terms, result, strict=True)
         ]
+
+
+def _is_band(inside: InRange) -> bool:
+    return inside.text and len(inside.bounds) == 2
 
 
 def _between(inside: InRange, shares: AttributeSelectivity, prior: float) -> float:

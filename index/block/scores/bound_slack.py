@@ -48,7 +48,7 @@ class BoundSlack(NamedTuple):
 
 
 @kernel
-def fill_slack(first, event_count, entries, postings, slack):  # type: ignore[no-untyped-def]
+def fill_slack(event_count, entries, postings, slack):  # type: ignore[no-untyped-def]
     """Compute the `BoundSlack` of a chunk's events; ``slack`` must be as `BoundSlack.of` returns it.
 
     If leaves list several values of an attribute, an event's weights for it add up, with one rounding per value. A
@@ -57,8 +57,8 @@ def fill_slack(first, event_count, entries, postings, slack):  # type: ignore[no
     scale, offset, by_bit, overall = slack.scale, slack.offset, slack.by_bit, slack.total
     row_attribute, sums = postings.row_attribute, postings.attribute_sums
     for event in range(event_count):
-        total, values, last, counted, begin = 0.0, 0, np.int64(-1), 0.0, entries.start[first + event]
-        for i in range(begin, entries.start[first + event + 1]):
+        total, values, last, counted, begin = 0.0, 0, np.int64(-1), 0.0, entries.start[event]
+        for i in range(begin, entries.start[event + 1]):
             weight, attribute = entries.weight[i], np.int64(row_attribute[1 + entries.term[i]])
             is_summed = sums_with_previous(i, begin, entries.term, row_attribute, sums)
             total, values = (total + weight, values + 1) if is_summed else (weight, 1)

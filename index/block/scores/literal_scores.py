@@ -34,13 +34,11 @@ def add_literal_scores(events, n, at, context, score):  # type: ignore[no-untype
 
 
 @inlined
-def _term(event_in_chunk, row, attribute, factor, context):  # type: ignore[no-untyped-def]
+def _term(event, row, attribute, factor, context):  # type: ignore[no-untyped-def]
     """Return the score of a literal with weight ``factor`` for an event that satisfies it."""
-    weight = context.buffers.weight[attribute, event_in_chunk]
+    weight = context.buffers.weight[attribute, event]
     if weight != weight:  # the attribute has several values
-        return _sum_over_values(
-            context.first + event_in_chunk, row, factor, context.entries, context.rows, context.chunk.first_in
-        )
+        return _sum_over_values(event, row, factor, context.entries, context.rows, context.chunk.first_in)
     return np.int64(np.rint(weight * factor * SCORE_SCALE))
 
 

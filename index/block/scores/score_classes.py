@@ -75,7 +75,7 @@ def split_by_score(lanes, clause, start, chunk, scores, classes):  # type: ignor
         if word >= 0:
             row, leaf = np.int64(word >> 1), program[k]
             k += 1
-            if row >= chunk.first_in and chunk.row_epoch[row] != chunk.epoch:
+            if row >= chunk.first_in and chunk.row_epoch[row] != chunk.epoch[0]:
                 return row
             if leaf >= 0 and not scores.leaf_even[leaf]:
                 return np.int64(UNSUPPORTED)

@@ -16,26 +16,26 @@ _SHORT_LEAF = 8
 
 
 @inlined
-def score_clause(event_in_chunk, clause, priority, context):  # type: ignore[no-untyped-def]
+def score_clause(event, clause, priority, context):  # type: ignore[no-untyped-def]
     """Return the score of a clause for an event that matches its match program, or `NO_MATCH` below a threshold.
 
     ``priority`` is ignored for a plain event, because the stored ``clause_points`` includes it.
     """
     scores, total = context.scores, priority
     first, stop = scores.score_start[clause], scores.score_start[clause + 1]
-    if context.entries.plain[context.first + event_in_chunk]:
+    if context.entries.plain[event]:
         stop = first + scores.score_plain[clause]
         total = scores.clause_points[clause]
     scoring = scores.clause_scoring[clause]
     if scoring == SUM:
         for k in range(first, stop):
-            total += _leaf(scores.score_program[k], event_in_chunk, context)
+            total += _leaf(scores.score_program[k], event, context)
         return total
     if scoring == THRESHOLD:
         needed, possible = read_int64(scores.score_program, first), read_int64(scores.score_program, first + 2)
-        score = _run(event_in_chunk, first + 4, stop, context)
+        score = _run(event, first + 4, stop, context)
         return np.int64(NO_MATCH) if score < needed else total + _ratio(score, possible)
-    return total + _run(event_in_chunk, first, stop, context)
+    return total + _run(event, first, stop, context)
 
 
 @inlined
@@ -52,17 +52,17 @@ def _ratio(score, possible):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _run(event_in_chunk, first, stop, context):  # type: ignore[no-untyped-def]
+def _run(event, first, stop, context):  # type: ignore[no-untyped-def]
     """Return an event's score for the words ``first`` to ``stop``, deriving lazy predicates as needed."""
     while True:
-        row, score = _tree(event_in_chunk, first, stop, context)
+        row, score = _tree(event, first, stop, context)
         if row < 0:
             return score
         derive(row, context.chunk, context.rows)
 
 
 @inlined
-def _tree(event_in_chunk, k, stop, context):  # type: ignore[no-untyped-def]
+def _tree(event, k, stop, context):  # type: ignore[no-untyped-def]
     """Run a score program on a stack machine. Frame 0 is the clause itself, an AND that is known to be true.
 
     Returns
@@ -76,12 +76,12 @@ def _tree(event_in_chunk, k, stop, context):  # type: ignore[no-untyped-def]
         word = program[k]
         if word >= 0:
             row = np.int64(word >> 1)
-            if row >= chunk.first_in and chunk.row_epoch[row] != chunk.epoch:
+            if row >= chunk.first_in and chunk.row_epoch[row] != chunk.epoch[0]:
                 return row, np.int64(0)
-            bit_set = (chunk.masks[row, event_in_chunk >> 6] >> np.uint64(event_in_chunk & 63)) & np.uint64(1)
+            bit_set = (chunk.masks[row, event >> 6] >> np.uint64(event & 63)) & np.uint64(1)
             truth, leaf, total = (bit_set != np.uint64(0)) != ((word & 1) != 0), program[k + 1], np.int64(0)
             if truth and leaf >= 0:
-                total = _leaf(leaf, event_in_chunk, context)
+                total = _leaf(leaf, event, context)
             k += 2
         elif word == ADD:
             truth, total = True, read_int64(program, k + 1)
@@ -123,13 +123,13 @@ def _add_argument(depth, truth, total, frames):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _leaf(leaf, event_in_chunk, context):  # type: ignore[no-untyped-def]
+def _leaf(leaf, event, context):  # type: ignore[no-untyped-def]
     """Return a leaf's score: the sum of event weight times leaf weight over the terms that both have.
 
     Each product is rounded half to even, as in `tocsin.schemas.values.score_term`. A plain event that satisfies a leaf
     has exactly one of its terms, so a uniformly weighted leaf needs no lookup.
     """
-    scores, event = context.scores, context.first + event_in_chunk
+    scores = context.scores
     first, stop, plain = scores.leaf_start[leaf], scores.leaf_start[leaf + 1], context.entries.plain[event]
     if first == stop:
         return np.int64(0)
@@ -137,18 +137,14 @@ def _leaf(leaf, event_in_chunk, context):  # type: ignore[no-untyped-def]
         return np.int64(np.rint(scores.leaf_weight[first] * SCORE_SCALE))
     prefetch(scores.leaf_weight, first)  # type: ignore[no-untyped-call]
     weight = (
-        1.0
-        if plain
-        else context.buffers.weight[context.postings.row_attribute[1 + scores.leaf_term[first]], event_in_chunk]
+        1.0 if plain else context.buffers.weight[context.postings.row_attribute[1 + scores.leaf_term[first]], event]
     )
     if weight != weight or stop - first > _SHORT_LEAF:
         return _intersect(first, stop, event, context.entries, scores)
     # The event has at most one of the terms. If it has none, the weight may be stale and is not used.
     matched = np.int64(-1)
     for j in range(first, stop):
-        bit_set = context.chunk.masks[1 + scores.leaf_term[j], event_in_chunk >> 6] >> np.uint64(
-            event_in_chunk & 63
-        ) & np.uint64(1)
+        bit_set = context.chunk.masks[1 + scores.leaf_term[j], event >> 6] >> np.uint64(event & 63) & np.uint64(1)
         matched = max(matched, np.int64(bit_set) * (j + 1) - 1)
     return np.int64(np.rint(weight * scores.leaf_weight[matched] * SCORE_SCALE)) if matched >= 0 else np.int64(0)
 

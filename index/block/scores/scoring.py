@@ -20,7 +20,7 @@ def score_posting(n, at, context):  # type: ignore[no-untyped-def]
     events, score, ref = context.buffers.scored, context.buffers.score, context.postings.record_owner[at.posting]
     are_plain = True
     for k in range(n):
-        are_plain &= context.entries.plain[context.first + events[k]]
+        are_plain &= context.entries.plain[events[k]]
     if at.kind > LINEAR:
         clause = context.postings.words[at.end]
         priority = 0 if are_plain else priority_of(ref, context)

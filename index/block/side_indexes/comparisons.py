@@ -7,12 +7,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.side_indexes.truths import Truths
+from tocsin.index.block.side_indexes.evaluator import Evaluator
+from tocsin.index.block.side_indexes.truths import Truths, on_candidates
 from tocsin.index.contract.arrays import Int64s
+from tocsin.index.events.any_field import with_fields
 from tocsin.index.events.derivations import families
 from tocsin.index.events.derived_block import extend_block
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.logic.attribute_names import parse_derivation
+from tocsin.index.events.projection import Projection
+from tocsin.index.logic.attribute_names import fields_prefix, parse_derivation
 from tocsin.schemas.expression import Relation
 from tocsin.schemas.values import value_key
 
@@ -38,9 +41,19 @@ class ComparisonTests:
         self._comparisons = comparisons
         self._names = {name for left, _, right, _ in comparisons for name in (left, right)}
         self._derived = families(name for name in self._names if parse_derivation(name) is not None)
+        bases = {name: name if (derived := parse_derivation(name)) is None else derived.base for name in self._names}
+        self._prefixes = frozenset(prefix for name in self._names if (prefix := fields_prefix(name)) is not None)
+        self.evaluator = Evaluator(
+            on_candidates(self.find, self._prefixes),
+            [row for _, _, _, row in comparisons],
+            triggers=None if self._prefixes else {bases[left] for left, _, _, _ in comparisons},
+            reads=Projection(frozenset(bases.values()), self._prefixes),
+            reads_documents=bool(self._prefixes),
+        )
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""
+        block = with_fields(block, self._prefixes) if self._prefixes else block
         values = self._ranked(extend_block(block, self._derived) if self._derived else block)
         for left, relation, right, row in self._comparisons:
             if left in values and right in values:

@@ -6,29 +6,32 @@ postings are selected, verified and ranked as for any other term. A segment with
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import TypeVar
 
 import msgspec
 import numpy as np
 
 from tocsin.index.block.side_indexes.comparisons import Comparison, ComparisonTests
+from tocsin.index.block.side_indexes.elements import ElementTests
+from tocsin.index.block.side_indexes.evaluator import Evaluator
 from tocsin.index.block.side_indexes.nested import (
     Build,
     CountTests,
-    ElementTests,
     Open,
     count_arrays,
     element_arrays,
     parts_below,
     put_below,
 )
-from tocsin.index.block.side_indexes.shapes import ShapeTests, Source, shape_arrays
-from tocsin.index.block.side_indexes.truths import Truths
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s
+from tocsin.index.block.side_indexes.points import Source
+from tocsin.index.block.side_indexes.shapes import ShapeTests, shape_arrays
+from tocsin.index.block.side_indexes.truths import Truths, on_candidates
+from tocsin.index.contract.arrays import Arrays
 from tocsin.index.contract.engine import Parts
-from tocsin.index.events.any_field import with_fields
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.projection import Projection
 from tocsin.index.logic.attribute_names import attribute_name, fields_prefix
 from tocsin.schemas.expression import AtLeast, Compare, Element, ExplicitNull, GeoBox, GeoDistance, IsObject, RecordLeaf
 from tocsin.schemas.functions.structure import Paths, items_of
@@ -109,49 +112,38 @@ def _of_kind(leaves: Mapping[int, RecordLeaf], kind: type[Kind]) -> dict[int, Ki
 
 
 class SideIndexes:
-    """The side indexes of a segment that has a `PLAN`. ``open_`` opens a nested index."""
+    """The side indexes of a segment that has a `PLAN`. ``open_`` opens a nested index.
+
+    Attributes
+    ----------
+    evaluators
+        One for each kind of record predicate that the segment has.
+    """
 
     def __init__(self, parts: Parts, open_: Open) -> None:
-        self._plan = plan = _decode_plan(parts[PLAN].tobytes())
-        self._fields = frozenset(plan.fields)
-        self._typed_paths = Paths([*plan.nulls, *plan.objects])
-        self._finders: list[Callable[[EventBlock, Truths], None]] = []
+        self.plan = plan = _decode_plan(parts[PLAN].tobytes())
+        self.evaluators: list[Evaluator] = []
         if plan.elements:
-            self._finders.append(ElementTests(parts_below(parts, "elements"), plan.elements, open_).find)
+            self.evaluators.append(ElementTests(parts_below(parts, "elements"), plan.elements, open_).evaluator)
         if counts := parts_below(parts, "counts"):
-            self._finders.append(CountTests(counts, open_).find)
+            self.evaluators.append(CountTests(counts, open_).evaluator)
         if plan.points:
-            self._finders.append(ShapeTests(parts_below(parts, "shapes"), plan.points).find)
-        self._comparisons = ComparisonTests(plan.comparisons) if plan.comparisons else None
+            self.evaluators.append(ShapeTests(parts_below(parts, "shapes"), plan.points).evaluator)
+        if plan.comparisons:
+            self.evaluators.append(ComparisonTests(plan.comparisons).evaluator)
+        if paths := frozenset([*plan.nulls, *plan.objects]):  # the kernel finds them if the structure is known
+            run = on_candidates(partial(_find_nulls_and_objects, plan, Paths(paths)))
+            rows = [*plan.nulls.values(), *plan.objects.values()]
+            self.evaluators.append(Evaluator(run, rows, triggers=(), reads=Projection(paths=paths)))
 
-    def with_fields(self, block: EventBlock) -> EventBlock:
-        """Return the block with the ``prefix.*`` attributes that the segment uses."""
-        return with_fields(block, self._fields) if self._fields else block
 
-    def true_rows(self, block: EventBlock) -> tuple[Int64s, Int32s]:
-        """Return the offsets of each event's true predicate ids, and those ids.
-
-        Raises
-        ------
-        tocsin.index.block.side_indexes.truths.TooManyTruths
-            The block must be split.
-        """
-        truths = Truths(block.size)
-        for find in self._finders:
-            find(block, truths)
-        if self._comparisons is not None:
-            self._comparisons.find(self.with_fields(block), truths)
-        if self._plan.nulls or self._plan.objects:
-            self._find_nulls_and_objects(block, truths)
-        return truths.by_event()
-
-    def _find_nulls_and_objects(self, block: EventBlock, truths: Truths) -> None:
-        rows: dict[type, dict[str, int]] = {type(None): self._plan.nulls, dict: self._plan.objects}
-        found: Sequence[tuple[int, int]] = [
-            (event, of_path[path])
-            for event, document in enumerate(block.documents)
-            for path, value in self._typed_paths.find(document)
-            for kind, of_path in rows.items()
-            if path in of_path and any(isinstance(item, kind) for item in items_of(value))
-        ]
-        truths.add(*np.array(found, np.int64).reshape(-1, 2).T)
+def _find_nulls_and_objects(plan: Plan, paths: Paths, block: EventBlock, truths: Truths) -> None:
+    rows: dict[type, dict[str, int]] = {type(None): plan.nulls, dict: plan.objects}
+    found = [
+        (event, of_path[path])
+        for event, document in enumerate(block.documents)
+        for path, value in paths.find(document)
+        for kind, of_path in rows.items()
+        if path in of_path and any(isinstance(item, kind) for item in items_of(value))
+    ]
+    truths.add(*np.array(found, np.int64).reshape(-1, 2).T)

@@ -7,21 +7,37 @@ and the true arguments of each predicate are counted.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from typing import Protocol
 
 import msgspec
 import numpy as np
 
-from tocsin.index.block.side_indexes.truths import MAX_PAIRS, Truths
+from tocsin.index.block.side_indexes.evaluator import Evaluator
+from tocsin.index.block.side_indexes.truths import MAX_PAIRS, Truths, on_candidates
 from tocsin.index.columns.slices import slice_indices, starts_of
-from tocsin.index.contract.arrays import Arrays, Int64s, read_only
+from tocsin.index.contract.arrays import Arrays, read_only
 from tocsin.index.contract.engine import BoundedMatcher, Parts, TooManyMatches
+from tocsin.index.contract.matches import Matches
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.projection import Projection
 from tocsin.schemas.expression import And, AtLeast, Element, Expression, In
-from tocsin.schemas.functions.structure import Paths, attributes_of, elements_of
-from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.records import Subscription
+
+
+class NestedMatcher(BoundedMatcher, Protocol):
+    """The matcher of a nested index."""
+
+    @property
+    def projection(self) -> Projection:
+        """What a block should have."""
+
+    @property
+    def reads_documents(self) -> bool:
+        """Whether a block with that projection can be matched only if it also has its events."""
+
 
 Build = Callable[[Sequence[Subscription]], Arrays]
-Open = Callable[[Parts], BoundedMatcher]
+Open = Callable[[Parts], NestedMatcher]
 
 PATH = "\0path"
 """The reserved attribute that holds the path of an element, so that one nested index serves all paths."""
@@ -30,33 +46,10 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 def element_arrays(leaves: Sequence[Element], rows: Sequence[int], build: Build) -> Arrays:
-    """Return the arrays of `ElementTests`, given each leaf's predicate id."""
+    """Return the arrays of `tocsin.index.block.side_indexes.elements.ElementTests`, given each leaf's predicate id."""
     paths = {leaf.attribute: In(PATH, (leaf.attribute,), (0.0,)) for leaf in leaves}
     conditions = [And((paths[leaf.attribute], *_conjuncts(leaf.where))) for leaf in leaves]
     return {"row": np.array(rows, np.int32), **_nested_arrays(conditions, build)}
-
-
-class ElementTests:
-    """Evaluates the ``element`` predicates of a segment, whose arrays are at ``paths``."""
-
-    def __init__(self, parts: Parts, paths: Sequence[str], open_: Open) -> None:
-        self._row = read_only(parts, "row")
-        self._paths = Paths(paths)
-        self._matcher = open_(parts_below(parts, "index"))
-
-    def find(self, block: EventBlock, truths: Truths) -> None:
-        """Add the true predicates of each event."""
-        owners: list[int] = []
-        elements: list[Event] = []
-        for event, document in enumerate(block.documents):
-            for path, value in self._paths.find(document):
-                for element in elements_of(value):
-                    owners.append(event)
-                    elements.append(Event({PATH: (path,), **attributes_of(element)}, source=element))
-        if elements:
-            owner = np.array(owners)
-            for found, ordinal in _matches(self._matcher, EventBlock.from_events(elements)):
-                truths.add(owner[found], self._row[ordinal])
 
 
 def count_arrays(leaves: Sequence[AtLeast], rows: Sequence[int], build: Build) -> Arrays:
@@ -79,14 +72,20 @@ class CountTests:
 
     def __init__(self, parts: Parts, open_: Open) -> None:
         self._parts = parts
-        self._matcher = open_(parts_below(parts, "index"))
+        self._matcher = matcher = open_(parts_below(parts, "index"))
+        run = on_candidates(self.find, matcher.projection.prefixes)
+        self.evaluator = Evaluator(
+            run, read_only(parts, "row"), reads=matcher.projection, reads_documents=matcher.reads_documents
+        )
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""
-        unlimited = block.take(np.arange(block.size))
-        unlimited.top[:] = 0
+        if block.top_range[1]:
+            block = block.take(np.arange(block.size))
+            block.top[:] = 0
         row, needed, start, user = (read_only(self._parts, name) for name in ("row", "count", "user_start", "user"))
-        for event, arg in _matches(self._matcher, unlimited):
+        for first, _, found in match_in_batches(self._matcher, block):
+            event, arg = found.event.astype(np.int64) + first, found.subscription.astype(np.int64)
             uses = start[arg + 1] - start[arg]
             truths.reserve(int(uses.sum()))
             pairs = np.repeat(event << 32, uses) | user[slice_indices(start[arg], uses)]
@@ -114,14 +113,14 @@ def _nested_arrays(expressions: Sequence[Expression], build: Build) -> Arrays:
     return put_below(build([Subscription("", expression) for expression in expressions]), "index")
 
 
-def _matches(matcher: BoundedMatcher, block: EventBlock) -> Iterator[tuple[Int64s, Int64s]]:
-    """Yield the events and ordinals of all matches in batches of bounded size. An event is in only one batch."""
-    pending = [np.arange(block.size)]
+def match_in_batches(matcher: NestedMatcher, block: EventBlock) -> Iterator[tuple[int, int, Matches]]:
+    """Yield ascending ranges of events that cover the block, each with its matches, which are of bounded number."""
+    pending = [(0, block.size)]
     while pending:
-        events = pending.pop()
+        start, stop = pending.pop()
         try:
-            found = matcher.match(block if len(events) == block.size else block.take(events), None, MAX_PAIRS)
+            found = matcher.match(block if stop - start == block.size else block.part(start, stop), None, MAX_PAIRS)
         except TooManyMatches:
-            pending += np.array_split(events, 2)
+            pending += ((start + stop) // 2, stop), (start, (start + stop) // 2)
         else:
-            yield events[found.event], found.subscription.astype(np.int64)
+            yield start, stop, found

@@ -14,16 +14,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.side_indexes.truths import Truths, expand_slices
+from tocsin.index.block.side_indexes.evaluator import Evaluator
+from tocsin.index.block.side_indexes.points import PointReader, Source
+from tocsin.index.block.side_indexes.truths import Truths, expand_slices, on_candidates
 from tocsin.index.contract.arrays import Arrays, Bools, Float64s, Int32s, Int64s, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.projection import Projection
 from tocsin.schemas.expression import GeoBox, GeoDistance
-from tocsin.schemas.functions.geo import EARTH_RADIUS, Point, in_box, in_circle, points_at, squared_chord
+from tocsin.schemas.functions.geo import EARTH_RADIUS, Point, in_box, in_circle, squared_chord
 from tocsin.schemas.functions.structure import parents_of
-
-Source = tuple[str, str | None]
-"""Where points come from: a leaf's ``attribute`` and ``lon_attribute``."""
 
 MAX_LEVEL = 19
 """The finest level. Its cells are at most 76 m wide."""
@@ -91,17 +91,21 @@ class ShapeTests:
 
     def __init__(self, parts: Parts, sources: Sequence[Source]) -> None:
         self._arrays = load_group(ShapeArrays, parts)
-        self._sources = sources
+        self._readers = list(map(PointReader, sources))
         self.candidates = 0
+        names = frozenset(name for reader in self._readers for name in reader.names)
+        triggers, reads = [path for path, _ in sources], Projection(names, paths=names)
+        self.evaluator = Evaluator(
+            on_candidates(self.find), self._arrays.row, (), triggers, reads, reads_documents=True
+        )
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""
         present = {path for name in block.attributes for path in (name, *parents_of(name))}
-        for number, source in enumerate(self._sources):
-            if source[0] in present:
-                found = [(e, point) for e, record in enumerate(block.documents) for point in points_at(record, *source)]
-                if found:
-                    self._find_points(number, np.array([e for e, _ in found]), [point for _, point in found], truths)
+        for number, reader in enumerate(self._readers):
+            is_absent = reader.names[0] not in present and not block.is_projected
+            if not is_absent and (found := reader.read(block)):
+                self._find_points(number, np.array([e for e, _ in found]), [point for _, point in found], truths)
 
     def _find_points(self, source: int, event: Int64s, points: list[Point], truths: Truths) -> None:
         arrays = self._arrays

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.block.chunks.masks import BlockTerms
+from tocsin.index.block.side_indexes.evaluator import Results
 from tocsin.index.columns.slices import slice_indices
 from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.events.event_block import EventBlock
 
 MAX_PAIRS = 1 << 20
 """The number of (event, predicate) pairs, true or candidate, that are held at a time."""
@@ -52,18 +53,17 @@ class Truths:
         return self._keys[0]
 
 
-def with_true_rows(terms: BlockTerms, start: Int64s, rows: Int32s) -> BlockTerms:
-    """Give each event one more term, which sets the predicates that `Truths.by_event` lists for it."""
-    events = len(start) - 1
-    unused = np.zeros(events, np.int32)
-    return BlockTerms(
-        terms.offsets + np.arange(events + 1),
-        np.insert(terms.term, terms.offsets[1:], len(terms.term_row) + np.arange(events)),
-        np.concatenate([terms.term_row, unused]),
-        np.concatenate([terms.exists_row, unused]),
-        np.concatenate([terms.test_start, len(terms.test_row) + start[1:]]),
-        np.concatenate([terms.test_row, rows]),
-    )
+def on_candidates(
+    find: Callable[[EventBlock, Truths], None], prefixes: frozenset[str] = frozenset()
+) -> Callable[[EventBlock, Int64s, Results], None]:
+    """Return the ``run`` of an evaluator that calls ``find`` with a block of only the events that need it."""
+
+    def run(block: EventBlock, events: Int64s, results: Results) -> None:
+        truths = Truths(len(events))
+        find(block.select(events, prefixes), truths)
+        results.add_truths(events.astype(np.int32), *truths.by_event())
+
+    return run
 
 
 def expand_slices(starts: Int64s, stops: Int64s) -> Iterator[tuple[Int64s, Int64s]]:

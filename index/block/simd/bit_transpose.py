@@ -15,7 +15,7 @@ from numba import types
 from numba.core import cgutils
 from numba.extending import intrinsic, overload
 
-from tocsin.index.block.simd.instructions import address, has_feature
+from tocsin.index.jit.instructions import address, has_feature
 from tocsin.index.jit.kernel import inlined
 
 _ROWS = 8

@@ -16,8 +16,8 @@ from numba import types
 from numba.extending import intrinsic, overload
 
 from tocsin.index.block.format.layout import UInt64s
-from tocsin.index.block.simd.instructions import address
 from tocsin.index.block.simd.lanes import Lanes
+from tocsin.index.jit.instructions import address
 from tocsin.index.jit.kernel import inlined
 
 _LINE = 512

@@ -10,7 +10,7 @@ from llvmlite import ir
 from numba import types
 from numba.extending import intrinsic, overload
 
-from tocsin.index.block.simd.instructions import address
+from tocsin.index.jit.instructions import address
 from tocsin.index.jit.kernel import inlined
 
 LINE = 16

@@ -8,7 +8,7 @@ from tocsin.index.block.chunks.entries import EventTerms
 from tocsin.index.block.chunks.masks import Chunk
 from tocsin.index.block.evaluation.ordinal_lists import OrdinalLists
 from tocsin.index.block.format.layout import PostingArrays, PredicateArrays, ScoreArrays
-from tocsin.index.block.traversal.workspace import Buffers
+from tocsin.index.block.traversal.buffers import Buffers
 from tocsin.index.jit.kernel import bundle
 
 
@@ -18,19 +18,16 @@ class MatchContext(NamedTuple):
 
     Attributes
     ----------
-    first
-        The chunk's first event, in matching order.
     chunk
         The chunk's predicate masks.
     rows, postings, scores, ordinal_lists
         The segment's predicates, posting lists, score programs, and duplicate and deleted ordinals.
     entries
-        The terms and weights of the block's events.
+        The terms and weights of the chunk's events.
     buffers
         Scratch memory.
     """
 
-    first: int
     chunk: Chunk
     rows: PredicateArrays
     postings: PostingArrays

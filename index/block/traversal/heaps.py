@@ -38,6 +38,8 @@ class TopKHeaps(NamedTuple):
 
     Attributes
     ----------
+    events
+        int64 [1]: the number of events. The arrays may have space for more.
     start
         int64 [events + 1]: event e uses the elements ``start[e]`` to ``start[e + 1]`` of ``ref`` and ``score``.
     wanted, size
@@ -58,6 +60,7 @@ class TopKHeaps(NamedTuple):
         How far each event's scores can exceed posting bounds.
     """
 
+    events: Int64s
     start: Int64s
     wanted: Int32s
     size: Int32s
@@ -80,21 +83,23 @@ class TopKHeaps(NamedTuple):
         worst, slack = min_bound.copy(), BoundSlack.of(len(top))
         ref, score = np.empty(start[-1], np.int32), np.empty(start[-1], np.int64)
         table = np.empty(4 * int(capacity.max(initial=1)), np.int32)
-        return cls(start, wanted, size, ref, score, table, min_bound, tie_ref, worst, slack)
+        return cls(np.array([len(top)]), start, wanted, size, ref, score, table, min_bound, tie_ref, worst, slack)
 
 
-def heap_runs(heaps: TopKHeaps, first: int) -> MatchRuns:
-    """Truncate every buffer to k and return the matches, unsorted. ``first`` is the chunk's first event."""
+def heap_runs(heaps: TopKHeaps) -> MatchRuns:
+    """Truncate every buffer to k and return the matches, unsorted."""
     truncate_all(heaps)
     begin = heaps.start[:-1].reshape(1, -1).copy()
-    return MatchRuns(first, begin, begin + heaps.size, heaps.ref, heaps.score)
+    return MatchRuns(0, begin, begin + heaps.size, heaps.ref, heaps.score)
 
 
 @kernel
-def reset_heaps(heaps):  # type: ignore[no-untyped-def]
-    """Return used heaps to the state in which `TopKHeaps.of` creates them."""
-    slack = heaps.slack
-    for event in range(len(heaps.size)):
+def reset_heaps(heaps, top, events, limit):  # type: ignore[no-untyped-def]
+    """Make used heaps like ``TopKHeaps.of(top[events], limit)``. No k may exceed `MAX_HEAP_SIZE`."""
+    slack, heaps.events[0] = heaps.slack, len(events)
+    for event in range(len(events)):
+        heaps.wanted[event] = min(top[events[event]], limit)
+        heaps.start[event + 1] = heaps.start[event] + heaps.wanted[event]
         heaps.size[event], heaps.tie_ref[event] = 0, _MAX_REF
         heaps.min_bound[event] = heaps.min_score[event] = -np.inf
         slack.scale[event], slack.offset[event], slack.total[event] = 1.0, 0.0, 0.0
@@ -229,7 +234,7 @@ def sort_heap(heaps, event):  # type: ignore[no-untyped-def]
 @kernel
 def truncate_all(heaps):  # type: ignore[no-untyped-def]
     """Cut every unordered buffer to its top k matches."""
-    for event in range(len(heaps.size)):
+    for event in range(heaps.events[0]):
         if heaps.wanted[event] > MAX_HEAP_SIZE:
             _truncate(heaps, event)
 

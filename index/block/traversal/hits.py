@@ -188,8 +188,7 @@ def score_hits(lanes, n, context, buffer, hits, size, singles):  # type: ignore[
                     size = _add_event(lanes, buffer.ref[i], buffers.score[k], buffers.scored[k], hits, begin, size)
         for k in range(0 if are_plain else _score(lanes, i, ~load(lanes, plain, 0), context, buffer)):
             if buffers.score[k] != NO_MATCH:
-                event = context.first + buffers.scored[k]
-                written = _put(event, buffer.ref[i], buffers.score[k], ordinal_lists, singles, written)
+                written = _put(buffers.scored[k], buffer.ref[i], buffers.score[k], ordinal_lists, singles, written)
     return size, written
 
 
@@ -210,14 +209,14 @@ def make_all_dense(lanes, hits, size, selections):  # type: ignore[no-untyped-de
 
 
 @kernel
-def expand_hits(lanes, base, ordinal_lists, hits, size, events, singles, n):  # type: ignore[no-untyped-def]
+def expand_hits(lanes, ordinal_lists, hits, size, events, singles, n):  # type: ignore[no-untyped-def]
     """Append the first ``size`` dense hits to ``singles``, which already has ``n`` matches; return its new length.
 
-    ``base`` is the chunk's first event, and ``events`` is int64 [64 W] scratch space.
+    ``events`` is int64 [64 W] scratch space.
     """
     for i in range(size):
         for k in range(list_events(lanes, hits.mask[i], events)):
-            n = _put(base + events[k], hits.ref[i], hits.score[i], ordinal_lists, singles, n)
+            n = _put(events[k], hits.ref[i], hits.score[i], ordinal_lists, singles, n)
     return n
 
 

@@ -49,7 +49,7 @@ def find_top_k(lanes, context, min_scores, touched, heaps):  # type: ignore[no-u
         The number of touched predicates.
     """
     postings, competitive = context.postings, context.buffers.competitive
-    fill_slack(context.first, len(heaps.size), context.entries, postings, heaps.slack)
+    fill_slack(heaps.events[0], context.entries, postings, heaps.slack)
     signature = slack_signature(heaps.slack)
     set_min_scores(heaps, min_scores)
     for tier in range(len(postings.tier_bound)):
@@ -72,7 +72,7 @@ def mask_competitive(heaps, bound, masks):  # type: ignore[no-untyped-def]
     """
     masks[:] = 0
     any_event = False
-    for event in range(len(heaps.min_bound)):
+    for event in range(heaps.events[0]):
         bit = np.uint64(1) << np.uint64(event & 63)
         if heaps.min_bound[event] <= bound:
             masks[0, event >> 6] |= bit
@@ -92,7 +92,7 @@ def scan_tier(lanes, context, groups, tier_bound, heaps):  # type: ignore[no-unt
         posting, stop = np.int64(postings.group_record[group]), postings.group_record[group + 1]
         _prefetch_groups(at, groups, context.chunk.masks, postings, buffers)
         if at % _REFRESH_GROUPS == 0:
-            fill_levels(lanes, heaps.min_bound, tier_bound, buffers.levels)
+            fill_levels(lanes, heaps.min_bound[: heaps.events[0]], tier_bound, buffers.levels)
         competitive = buffers.levels[level_of(postings.record_bound[posting], tier_bound)]
         n = _fill_candidates(
             lanes, context.chunk.masks, p, q, competitive, heaps, group, postings, buffers.candidates, buffers.selected
@@ -138,32 +138,32 @@ def _fill_candidates(lanes, masks, p, q, competitive, heaps, group, postings, ca
 
 
 @inlined
-def _scan_scalar(event_in_chunk, p, q, posting, stop, word, context, heaps):  # type: ignore[no-untyped-def]
+def _scan_scalar(event, p, q, posting, stop, word, context, heaps):  # type: ignore[no-untyped-def]
     """Scan a group for one event until the bounds are no longer competitive."""
     chunk, postings, buffers = context.chunk, context.postings, context.buffers
-    min_bound, tie_ref = heaps.min_bound[event_in_chunk], heaps.tie_ref[event_in_chunk]
-    a, b = _access_weights(event_in_chunk, p, q, context, heaps)
+    min_bound, tie_ref = heaps.min_bound[event], heaps.tie_ref[event]
+    a, b = _access_weights(event, p, q, context, heaps)
     while posting < stop and not _ends_group(min_bound, tie_ref, posting, postings):
         if min_bound == -np.inf:  # no threshold yet, so the bitset can skip freely
             posting, word = next_candidate(
-                posting, stop, word, postings.record_head, postings.words, buffers.bitsets[event_in_chunk]
+                posting, stop, word, postings.record_head, postings.words, buffers.bitsets[event]
             )
             if posting == stop:
                 break
         at = decode_posting(posting, p, q, word, postings)
-        if _is_below_min_score(event_in_chunk, at, heaps, postings) or (
+        if _is_below_min_score(event, at, heaps, postings) or (
             at.kind == LINEAR and min_bound > _refined_bound(at, a, b, postings, buffers)
         ):
             posting, word = posting + 1, at.tail
             continue
-        outcome = evaluate_event(event_in_chunk, postings.words, at.begin, at.end, chunk, buffers)
+        outcome = evaluate_event(event, postings.words, at.begin, at.end, chunk, buffers)
         if outcome >= 0:
             derive(outcome, chunk, context.rows)
             continue
         if outcome == MATCHED and may_be_live(postings.record_owner[posting], context.ordinal_lists):
-            buffers.scored[0] = event_in_chunk
+            buffers.scored[0] = event
             _offer(1, at, context, heaps)
-            min_bound, tie_ref = heaps.min_bound[event_in_chunk], heaps.tie_ref[event_in_chunk]
+            min_bound, tie_ref = heaps.min_bound[event], heaps.tie_ref[event]
         posting, word = posting + 1, at.tail
 
 
@@ -244,34 +244,32 @@ def _offer(n, at, context, heaps):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _offer_ordinals(heaps, event_in_chunk, ref, score, ordinal_lists):  # type: ignore[no-untyped-def]
+def _offer_ordinals(heaps, event, ref, score, ordinal_lists):  # type: ignore[no-untyped-def]
     """Offer an event's match with each live subscription of a ref, stopping once a list's ordinals lose the tie."""
     if ref >= 0:
-        offer(heaps, event_in_chunk, ref, score)
+        offer(heaps, event, ref, score)
         return
     # With slack, ``min_bound`` applies to bounds and cannot be compared with a score.
-    can_terminate = is_exact(heaps.slack, event_in_chunk)
+    can_terminate = is_exact(heaps.slack, event)
     first, stop = list_bounds(ref, ordinal_lists.start)
     for i in range(first, stop):
         tagged = ordinal_lists.refs[i]
-        if can_terminate and ends_group(
-            heaps.min_bound[event_in_chunk], heaps.tie_ref[event_in_chunk], np.float64(score), tagged
-        ):
+        if can_terminate and ends_group(heaps.min_bound[event], heaps.tie_ref[event], np.float64(score), tagged):
             break
         if not is_deleted(tagged, ordinal_lists):
-            offer(heaps, event_in_chunk, tagged, score)
+            offer(heaps, event, tagged, score)
 
 
 @inlined
-def _access_weights(event_in_chunk, p, q, context, heaps):  # type: ignore[no-untyped-def]
+def _access_weights(event, p, q, context, heaps):  # type: ignore[no-untyped-def]
     """Return the event's weights for p and q, or NaN for an event with slack, whose bound cannot be refined."""
-    if context.entries.plain[context.first + event_in_chunk]:
+    if context.entries.plain[event]:
         return 1.0, 1.0
-    if not is_exact(heaps.slack, event_in_chunk):
+    if not is_exact(heaps.slack, event):
         return np.nan, np.nan
     attribute, weight = context.postings.row_attribute, context.buffers.weight
-    a = weight[attribute[p], event_in_chunk] if p < len(attribute) and attribute[p] >= 0 else 1.0
-    b = weight[attribute[q], event_in_chunk] if q < len(attribute) and attribute[q] >= 0 else 1.0
+    a = weight[attribute[p], event] if p < len(attribute) and attribute[p] >= 0 else 1.0
+    b = weight[attribute[q], event] if q < len(attribute) and attribute[q] >= 0 else 1.0
     return a, b
 
 
@@ -298,10 +296,10 @@ def _ends_group(min_bound, tie_ref, posting, postings):  # type: ignore[no-untyp
 
 
 @inlined
-def _is_below_min_score(event_in_chunk, at, heaps, postings):  # type: ignore[no-untyped-def]
+def _is_below_min_score(event, at, heaps, postings):  # type: ignore[no-untyped-def]
     """Apply `is_below_min_score` to a `DecodedPosting`."""
     return is_below_min_score(
-        heaps, event_in_chunk, np.float64(postings.record_bound[at.posting]), postings.record_marks[at.posting]
+        heaps, event, np.float64(postings.record_bound[at.posting]), postings.record_marks[at.posting]
     )
 
 

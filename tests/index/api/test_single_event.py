@@ -1,4 +1,4 @@
-"""`Matcher.match` decodes and merges without NumPy's help, and agrees with `match_many` and with the oracle."""
+"""`Matcher.match` agrees with `match_many` and with the oracle, whatever the form of the event."""
 
 from __future__ import annotations
 
@@ -61,6 +61,22 @@ def test_every_form_of_event_gives_the_oracles_matches_over_several_segments(ext
         assert found == matcher.match_many(EVENTS, top=top, time=NOW)
         for text, matches in zip(EVENTS, found, strict=True):
             assert [(m.id, m.score, m.labels) for m in matches] == _oracle(bodies, text, top), text[:80]
+
+
+def test_ids_scores_and_labels_survive_any_characters_and_sizes():
+    ids = ['"', "\\", "a\nb\x01", "é\U0001f600", *(f"{n}" + '"' * 200 for n in range(40))]
+    priorities = [0.1, -0.7, 1e6 + 2**-20, -1e6, 2**-20, -1.0]
+    bodies = {
+        id_: {"filter": "a = 1", "priority": priorities[n % 6], "labels": {'"k\\': id_} if n % 2 else {}}
+        for n, id_ in enumerate(ids)
+    }
+    matcher = Matcher()
+    matcher.add_many(bodies)
+    matcher._snapshot()
+    first, none, last = matcher.match_many([b'{"a": 1}', b"{}", b'{"a": 1}'], time=NOW)
+    assert [(m.id, m.score, m.labels) for m in first] == _oracle(bodies, b'{"a": 1}', None)
+    assert (none, last) == ([], first)
+    assert all(type(m.score) is float and m.labels is not other.labels for m, other in zip(first, last, strict=True))
 
 
 def test_a_new_attribute_is_decoded_once_a_subscription_uses_it():

@@ -9,15 +9,17 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support.planning import planned
 from tests.support.strategies import events, rich_events, rich_subscriptions, subscriptions
 from tocsin.index.block import candidates as reached
 from tocsin.index.block import matcher as matching
+from tocsin.index.block.chunks.fill_masks import LAST_EPOCH
 from tocsin.index.block.chunks.spans import Span, Words
 from tocsin.index.block.collect import collector
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.matcher import BlockMatcher
 from tocsin.index.block.sorting import match_sort
-from tocsin.index.block.traversal import heaps, workspace
+from tocsin.index.block.traversal import all_matches, heaps, workspace
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.reference.oracle import match_subscription
 from tocsin.schemas.errors import TocsinError
@@ -176,15 +178,18 @@ def test_a_heap_keeps_the_distinct_top_k_and_a_safe_threshold(
         assert best.min_bound[0] * scale <= (worst[0] if worst else -np.inf)
         heaps.offer(best, 0, ordinal << 1 | 1, points)
         scores[ordinal] = max(points, scores.get(ordinal, points))
-    found = match_sort.sort_matches(1000, [heaps.heap_runs(best, 0)])
+    found = match_sort.sort_matches(1000, [heaps.heap_runs(best)])
     got = list(zip((-found.score).tolist(), found.subscription.tolist(), strict=True))
     assert got == sorted((-points, ordinal) for ordinal, points in scores.items())[:wanted]
 
 
-def test_an_interrupted_match_leaves_no_trace() -> None:
+def test_an_interrupted_match_leaves_no_trace(monkeypatch: pytest.MonkeyPatch) -> None:
     matcher = opened(And((A, NotIn("b", (2,)))), C)
     block = EventBlock.from_events([Event({"a": (1,), "c": (1,)})] * 70)
-    matcher._begin_chunk(matcher._translator.view(block, [512]), Span(0, 70, 8))
+    with monkeypatch.context() as patch:
+        patch.setattr(all_matches, "find_hits", None)
+        with pytest.raises(TypeError):
+            matcher.match(block)
     other = EventBlock.from_events([Event({"a": (1,)}), *[Event({"b": (1,)})] * 69])
     assert matcher.match(other).event.tolist() == [0]
     assert len(matcher.match(block)) == 140
@@ -193,8 +198,9 @@ def test_an_interrupted_match_leaves_no_trace() -> None:
 def test_matching_survives_epoch_wraparound() -> None:
     matcher = opened(And((Or((A, C)), Not(Range("r", gt=1)))))
     block = EventBlock.from_events([Event({"c": (1,), "r": (0,)}), Event({"c": (1,), "r": (2,)})])
-    for epoch in (0, workspace._LAST_EPOCH - 1):
-        matcher._workspace._epoch = epoch
+    matcher.match(block)
+    for epoch in (1, LAST_EPOCH - 1):
+        matcher._idle[0].workspace._epoch[0] = epoch
         for _ in range(3):
             assert matcher.match(block).event.tolist() == [0]
 
@@ -218,7 +224,7 @@ def test_spans_cover_the_block_with_the_narrowest_masks(
 ) -> None:
     engine = BlockEngine(words)
     matcher = engine.open(engine.build([Subscription("a", A)]))
-    _, cut = matcher._view(EventBlock.from_events([Event({"a": (1,)})] * events))
+    *_, cut = planned(matcher, EventBlock.from_events([Event({"a": (1,)})] * events))
     assert cut == [Span(*span) for span in expected]
 
 

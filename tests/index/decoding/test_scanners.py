@@ -15,7 +15,7 @@ from numba import config
 
 from tests.fuzz.columnar import PROJECTIONS, TIGHT, avro_format, compare, formats, json_number
 from tests.fuzz.hostile import damaged
-from tocsin.index.decoding.byte_access import copy_chunk
+from tocsin.index.columns.byte_access import copy_chunk
 from tocsin.index.decoding.projection import EVERYTHING, Projection
 from tocsin.index.decoding.scanners import JSON_SCANNER, avro_scanner
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder

@@ -6,15 +6,19 @@ import numpy as np
 import pytest
 import re2
 
+from tests.contract.support import numbered, opened
+from tocsin.index.block.engine import BlockEngine
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.memory_budget import BudgetExceeded, MemoryBudget
-from tocsin.index.columns.value_rows import value_rows
+from tocsin.index.events.event_block import EventBlock
 from tocsin.index.text import literals, patterns, prefilter
 from tocsin.index.text.literals import required_literals
-from tocsin.index.text.pattern_index import PatternIndex
+from tocsin.index.text.pattern_index import PatternIndex, find_patterns
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.expression import Glob
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.functions.texts import glob_regex
+from tocsin.schemas.records import Event
 from tocsin.schemas.validation.partial_matches import count_partial_matches
 
 
@@ -23,9 +27,22 @@ def index_of(*groups):
     return PatternIndex(group, ByteRows.of([pattern.encode() for members in groups for pattern in members]))
 
 
+def candidates(index, text, group=0):
+    """Return the patterns that the kernel matches, and the candidates that it leaves undecided."""
+    if not hasattr(index, "scratch"):
+        index.scratch = prefilter.PrefilterScratch.of(index.arrays.prefilter)
+    size = len(text.encode())
+    data = np.frombuffer(bytearray(text.encode().ljust(4 * size)), np.uint8)
+    matched, count = find_patterns(index.arrays, index.scratch, group, data, 0, size, size)
+    return index.scratch.candidate[:matched].tolist(), index.scratch.candidate[matched:count].tolist()
+
+
 def found(index, texts, group=0):
-    text, pattern = index.find(value_rows(texts), np.full(len(texts), group, np.int32))
-    return sorted(zip(text.tolist(), pattern.tolist(), strict=True))
+    results = [candidates(index, text, group) for text in texts]
+    pending = sorted((place, row) for row, (_, undecided) in enumerate(results) for place in undecided)
+    pairs, places = index.confirm([place for place, _ in pending], [texts[row].encode() for _, row in pending])
+    confirmed = [(pending[pair][1], place) for pair, place in zip(pairs, places, strict=True)]
+    return sorted(confirmed + [(row, place) for row, (matched, _) in enumerate(results) for place in matched])
 
 
 def expected(listed, texts, first=0):
@@ -144,7 +161,7 @@ def test_only_candidates_that_are_not_plain_globs_are_compiled(compiled):
 def test_many_candidates_are_matched_in_one_pass():
     listed = [f"error [0-9]{{{n}}}" for n in range(100)]
     index = index_of(listed)
-    assert index._prefilter.candidates(value_rows(["none", "error 123"]), np.zeros(2, np.int32))[1].tolist() == [~0]
+    assert [candidates(index, text) for text in ("none", "error 123")] == [([], []), ([], [~0])]
     assert found(index, ["none", "error 123"]) == [(1, 3)]
 
 
@@ -155,11 +172,12 @@ def test_a_glob_that_would_backtrack_for_long_is_left_to_re2(compiled):
 
 
 def test_candidates_count_against_the_memory_budget():
-    index = index_of([glob_regex("*abc" + "?" * n + "*") for n in range(16)])
-    texts = [f"abc{n:020}" for n in range(1_000)]
+    population = numbered(Glob("t", "*abc" + "?" * n + "*") for n in range(16))
+    matcher = opened(BlockEngine(), population)
+    block = EventBlock.from_events([Event({"t": (f"abc{n:020}",)}) for n in range(1_000)])
     with pytest.raises(BudgetExceeded), MemoryBudget(200_000):
-        found(index, texts)
-    assert len(found(index, texts)) == 16_000
+        matcher.match(block)
+    assert len(matcher.match(block)) == 16_000
 
 
 @pytest.mark.parametrize(("setting", "value"), [("PROCESS_MEMORY", 0), ("GROUP_MEMORY", 1 << 10)])

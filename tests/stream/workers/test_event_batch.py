@@ -81,7 +81,7 @@ def test_projected_blocks_match_like_the_oracle(task, seed):
 
 def test_the_projection_has_only_what_the_subscriptions_read():
     filters = ("lower(a.b) = 'x' and c > field(d)", "labels.* = 'x'")
-    subscriptions = [Subscription(text, parse_filter(text), not_after=5) for text in filters]
+    subscriptions = [Subscription(text, parse_filter(text), not_after=None if "*" in text else 5) for text in filters]
     projection = projection_of(snapshot_of(subscriptions))
     names = ("a", "a.b", "a.c", "c", "d", "labels", "labels.x.y", "other", TIME_ATTRIBUTE)
     assert [name for name in names if name in projection] == ["a.b", "c", "d", "labels.x.y", TIME_ATTRIBUTE]

@@ -7,9 +7,11 @@ import random
 import numpy as np
 import pytest
 
+from tests.support.planning import planned
 from tocsin.index.block import matcher as matching
 from tocsin.index.block.candidates import touched
 from tocsin.index.block.chunks.event_order import chunk_boundaries
+from tocsin.index.block.chunks.translated_block import TERMS
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.format.layout import MATCH_ALL, Int64s
 from tocsin.index.block.matcher import BlockMatcher
@@ -29,7 +31,7 @@ def _open(expressions: list[Expression]) -> tuple[list[Subscription], BlockMatch
 
 
 def _order(matcher: BlockMatcher, events: list[Event]) -> Int64s | None:
-    order = matcher._translator.view(EventBlock.from_events(events), [CHUNK]).order
+    order = matcher._planner.order(planned(matcher, EventBlock.from_events(events))[0], [CHUNK])
     return order.event if order.is_reordered else None
 
 
@@ -170,22 +172,19 @@ def test_estimated_predicate_counts_equal_the_mask_popcounts() -> None:
         for _ in range(CHUNK)
     ]
     block = EventBlock.from_events(events)
-    translator = matcher._translator
-    (block_terms, term_cells), arrangement = translator._look_up(block), translator._planner
-    times = np.bincount(block.term, minlength=len(block.values))
-    found = dict(
-        zip(arrangement._sample.row.tolist(), arrangement._count_entries(times, block_terms, term_cells), strict=True)
-    )
+    translated, arrangement = planned(matcher, block)[0], matcher._planner
+    times = np.bincount(translated.term[: translated.offsets[block.size]], minlength=translated.size[TERMS])
+    found = dict(zip(arrangement._sample.row.tolist(), arrangement._count_entries(times, translated), strict=True))
     assert len(found) > 40
     _, context, _ = next(iter(matcher.iter_chunks(block)))
     for row, count in found.items():
         bits = (
             np.bitwise_count(context.chunk.masks[row]).sum()
-            if context.chunk.row_epoch[row] == context.chunk.epoch
+            if context.chunk.row_epoch[row] == context.chunk.epoch[0]
             else 0
         )
         assert count == (np.inf if row == MATCH_ALL else bits), row
-    assert not arrangement._counts.any()
+    assert not arrangement._counters[0].any()
 
 
 def _wide(rng: random.Random) -> Expression:
@@ -194,7 +193,7 @@ def _wide(rng: random.Random) -> Expression:
 
 
 def _long_chunks(matcher: BlockMatcher, events: list[Event]) -> bool:
-    _, cut = matcher._view(EventBlock.from_events(events))
+    *_, cut = planned(matcher, EventBlock.from_events(events))
     return any(span.words == 32 for span in cut)
 
 

@@ -1,4 +1,4 @@
-"""Small chunks use arrays that the matcher keeps. They give the oracle's results, whatever was matched before."""
+"""The arrays that a matcher keeps between chunks give the oracle's results, whatever was matched before."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import pytest
 
 from benchmarks.workloads.registry import workload
 from tests.contract.support import expected, numbered, rows
-from tocsin.index.block.collect.few import MAX_MATCHES
+from tocsin.index.block.collect import few
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.traversal import workspace
 from tocsin.index.events.event_block import EventBlock
@@ -31,16 +31,19 @@ def _check(expressions, blocks):
 
 
 @pytest.mark.parametrize("kind", FILTERS)
-@pytest.mark.parametrize("count", [MAX_MATCHES // 4, MAX_MATCHES, MAX_MATCHES + 1])
-def test_matches_are_sorted_at_the_limit(kind, count):
+@pytest.mark.parametrize("count", [16, 64, 256, 257])
+def test_matches_are_sorted_at_the_limit(kind, count, monkeypatch):
+    monkeypatch.setattr(few, "MAX_MATCHES", 256)
     plain = Event({"a": (1,), "c": (1,)})
     weighted = Event(plain.attributes, {"a": (0.5,)})
     expressions = [parse_filter(FILTERS[kind].format(i * 37 % 300)) for i in range(count)]
     _check(expressions, [[plain], [weighted], [Event({})], [plain] * 4, [weighted, Event({}), plain]])
 
 
-def test_range_tables_are_reused_at_the_limit():
-    limit = workspace._KEPT_CELLS
+@pytest.mark.parametrize("kept_bytes", [0, workspace._KEPT_BYTES])
+def test_range_tables_are_reused_at_the_limit(kept_bytes, monkeypatch):
+    monkeypatch.setattr(workspace, "_KEPT_BYTES", kept_bytes)
+    limit = workspace._FIRST_NEEDS[0]
     expressions = [Range("a", ge=i, lt=i + 1) for i in range(limit + 2)]
     _check(expressions, [[Event({"a": tuple(range(2 - size % 3, size))})] for size in (limit, 3, limit + 3, 5)])
     _check(expressions, [[Event({"a": tuple(range(size))})] for size in (limit + 1, limit, 1)])

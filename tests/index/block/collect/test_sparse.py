@@ -106,6 +106,7 @@ def test_results_do_not_depend_on_the_choice_of_sparse_or_dense(name: str, monke
     def answers(min_events: float) -> list[list[bytes]]:
         monkeypatch.setattr(collector, "MIN_EVENTS_PER_ORDINAL", min_events)
         matcher = BlockEngine().open(parts)
+        matcher.few_matches = 0
         blocks = [EventBlock.from_events(events[:size]) for size in (3, 300, 2200)]
         return [
             [column.tobytes() for column in matcher.match(block, deleted_ordinals).rows()]
@@ -126,6 +127,7 @@ def test_results_do_not_depend_on_the_choice_of_sparse_or_dense(name: str, monke
 def test_a_single_event_gets_duplicate_subscriptions_as_one_score_run() -> None:
     subscriptions = [Subscription(f"{i:03d}", In("topic", (i % 3,))) for i in range(600)]
     matcher = BlockEngine().open(BlockEngine().build(subscriptions))
+    matcher.few_matches = 0
     matches = matcher.match(EventBlock.from_events([Event({"topic": (0, 2)})]), np.array([3, 599], np.uint32))
     assert matches.subscription.tolist() == [i for i in range(599) if i % 3 != 1 and i != 3]
     assert len(matches.points) == 1, "one run, not a score for each match"

@@ -127,8 +127,8 @@ def test_range_tables_return_the_events_inside_a_range(entries: set[Entry], aske
         entries,
     ):  # tables are reused
         position = np.array([axis << 32 | cell for axis, cell, _ in chunk], np.int64)
-        event = np.array([7 + event for *_, event in chunk], np.int32)
-        assert range_tables.fill_range_tables(position, event, position.argsort(), 7, tables)[0]
+        event = np.array([event for *_, event in chunk], np.int32)
+        assert range_tables.fill_range_tables(position, event, position.argsort(), tables, np.zeros(3, np.int64))
     axis_events = [[event for axis, _, event in entries if axis == wanted] for wanted in range(3)]
     assert [bool(mark) for mark in tables.multi_valued] == [len(events) > len(set(events)) for events in axis_events]
     for axis, low, high in asked:

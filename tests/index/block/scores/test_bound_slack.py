@@ -26,9 +26,9 @@ NAMES = [f"a{i:02d}" for i in range(SIGNATURE_BITS + 4)]
 
 
 def slack_of(matcher: BlockMatcher, event: Event) -> BoundSlack:
-    view = matcher._translator.view(EventBlock.from_events([event]), [64])
+    _, context, _ = next(matcher.iter_chunks(EventBlock.from_events([event])))
     found = BoundSlack.of(1)
-    bound_slack.fill_slack(0, 1, view.entries, matcher.postings, found)
+    bound_slack.fill_slack(1, context.entries, matcher.postings, found)
     return found
 
 

@@ -7,13 +7,15 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tocsin.index.columns.byte_access import PADDING, SEED, copy_bytes, hash_bytes, same_bytes
 from tocsin.index.columns.byte_rows import ByteRows, Int64s, UInt8s
 from tocsin.index.columns.terms import Int32s, text_bytes
-from tocsin.index.decoding.byte_access import PADDING, SEED, copy_bytes, hash_bytes, same_bytes
 from tocsin.index.jit.kernel import bundle, inlined, kernel
 
 ABSENT, FULL = -1, -2
 """The results of `find_name` that are not name ids."""
+
+_NAME_BYTES = 64
 
 
 @bundle
@@ -41,22 +43,17 @@ class NameTable(NamedTuple):
         """Return the names with the given ids."""
         data = self.data[: self.offsets[self.size[0]]].data
         bounds = zip(self.offsets[ids].tolist(), self.offsets[ids + 1].tolist(), strict=True)
-        return [str(data[start:stop], "utf-8") for start, stop in bounds]
+        return [str(data[start:stop], "utf-8", "surrogatepass") for start, stop in bounds]
 
 
-def growing_table(names: int, name_bytes: int) -> NameTable:
-    """Return an empty table with room for this many names and bytes."""
-    slots = np.zeros(1 << (4 * names).bit_length(), np.int32)
-    data = np.empty(name_bytes + PADDING, np.uint8)
-    return NameTable(slots, data, np.zeros(names + 1, np.int64), np.zeros(1, np.int64), SEED, True)
-
-
-def fixed_table(names: Iterable[str]) -> NameTable:
-    """Return a table of exactly these names."""
+def seeded_table(names: Iterable[str], more: int) -> NameTable:
+    """Return a table of distinct names, numbered in their order, with space for ``more`` of the usual length."""
     rows = ByteRows.of([text_bytes(name) for name in names])
-    table = growing_table(len(rows), len(rows.data))
+    slots = np.zeros(1 << (4 * (len(rows) + more)).bit_length(), np.int32)
+    data = np.empty(len(rows.data) + _NAME_BYTES * more + PADDING, np.uint8)
+    table = NameTable(slots, data, np.zeros(len(rows) + more + 1, np.int64), np.zeros(1, np.int64), SEED, True)
     _add_names(table, np.concatenate([rows.data, np.zeros(PADDING, np.uint8)]), rows.offsets)
-    return table._replace(grows=False)
+    return table._replace(grows=more > 0)
 
 
 @kernel

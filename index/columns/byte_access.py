@@ -13,7 +13,7 @@ from llvmlite import ir
 from numba import types
 from numba.extending import intrinsic
 
-from tocsin.index.block.simd.instructions import address
+from tocsin.index.jit.instructions import address
 from tocsin.index.jit.kernel import inlined
 
 CHUNK = 32

@@ -1,0 +1,183 @@
+"""Evaluates ``element`` predicates: each element at a path is matched as an event against a nested index."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+from numba import config
+
+from tocsin.index.block.side_indexes.evaluator import Evaluator, Results
+from tocsin.index.block.side_indexes.nested import PATH, Open, match_in_batches, parts_below
+from tocsin.index.columns.byte_access import PADDING, copy_bytes, same_bytes
+from tocsin.index.contract.arrays import Int32s, Int64s, read_only
+from tocsin.index.contract.engine import Parts
+from tocsin.index.events.block_arrays import ATTRIBUTES, OBJECT, UNKNOWN
+from tocsin.index.events.encoding import VALUE, EntryArrays, encode_block
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.name_table import find_name, seeded_table
+from tocsin.index.events.projection import Projection
+from tocsin.index.jit.kernel import inlined, kernel
+from tocsin.index.jit.prepared import prepared
+from tocsin.schemas.expression import SELF
+from tocsin.schemas.functions.structure import Paths, attributes_of, elements_of
+from tocsin.schemas.records import Event
+
+MAX_PROJECTED_NAMES = 1 << 17
+"""Every name of the nested index is projected below every path. If that gives more names, documents are read."""
+
+_FIRST_ENTRIES, _KEPT_ENTRIES, _BYTES_PER_ENTRY = 1 << 11, 1 << 17, 32
+
+_NO_TOPS = np.zeros(0, np.int32)
+_DOT = ord(".")
+
+
+class ElementTests:
+    """Evaluates the ``element`` predicates of a segment, whose arrays are at ``paths``. Threads may share it.
+
+    The elements come from the block's nodes where possible, and otherwise from its documents.
+    """
+
+    def __init__(self, parts: Parts, paths: Sequence[str], open_: Open) -> None:
+        self._row = read_only(parts, "row")
+        self._paths = Paths(paths)
+        self._matcher = open_(parts_below(parts, "index"))
+        self._inner = inner = self._matcher.projection
+        is_small = len(paths) * len(inner.listed) <= MAX_PROJECTED_NAMES
+        self._uses_nodes = is_small and not (self._matcher.reads_documents or config.DISABLE_JIT)  # type: ignore[attr-defined]
+        names, below = set(paths), set(paths)
+        if self._uses_nodes:
+            names |= {f"{path}.{name}" for path in paths for name in inner.names if not name.startswith("\0")}
+            below |= {f"{path}.{name}" for path in paths for name in inner.paths}
+            self._tables = prepared(seeded_table(paths, 0)), prepared(inner.table)
+            self._ids = [inner.listed.index(name) if name in inner.names else -1 for name in (PATH, SELF)]
+        self._pool: list[EntryArrays] = []
+        reads = Projection(frozenset(names), paths=frozenset(below))
+        self.evaluator = Evaluator(self._run, self._row, (), paths, reads, not self._uses_nodes)
+
+    def _run(self, block: EventBlock, events: Int64s, results: Results) -> None:
+        if self._uses_nodes and self.evaluator.reads.paths <= block.paths:
+            events = self._match_nodes(block, events, results)
+        if not len(events):
+            return
+        owners: list[int] = []
+        elements: list[Event] = []
+        for event, document in zip(events.tolist(), block.select(events).documents, strict=True):
+            for path, value in self._paths.find(document):
+                for element in elements_of(value):
+                    owners.append(event)
+                    elements.append(Event({PATH: (path,), **attributes_of(element)}, source=element))
+        if elements:
+            self._match(EventBlock.from_events(elements), np.array(owners, np.int32), results)
+
+    def _match_nodes(self, block: EventBlock, events: Int64s, results: Results) -> Int64s:
+        """Match the elements of the events whose structure is known, and return the other events."""
+        try:
+            entries = self._pool.pop()
+        except IndexError:
+            entries = self._allocate(_FIRST_ENTRIES)
+        arrays, paths, others = block.arrays, len(self._inner.paths), np.empty_like(events)
+        is_path = np.empty(arrays.counts[ATTRIBUTES], np.bool_)
+        while True:
+            owner = np.empty(len(entries.name), np.int32)
+            count, rest = _list_elements(
+                arrays, events, *self._tables, *self._ids, paths, is_path, entries, owner, others
+            )
+            if count >= 0:
+                break
+            entries = self._allocate(4 * len(entries.name))
+        elements = encode_block(entries, _NO_TOPS, 0, np.zeros(count, np.int64), paths=self._inner.paths)
+        if len(entries.name) <= _KEPT_ENTRIES:
+            self._pool.append(entries)
+        if count:
+            self._match(elements, owner[:count], results)
+        return others[:rest]
+
+    def _match(self, elements: EventBlock, owner: Int32s, results: Results) -> None:
+        for start, stop, found in match_in_batches(self._matcher, elements):
+            if len(found):
+                results.add_truths(owner[start:stop], found.begin, self._row.take(found.subscription))
+
+    def _allocate(self, size: int) -> EntryArrays:
+        inner, table = self._inner, self._inner.table
+        event, name, role = np.empty((3, size), np.int32)
+        offsets, keys = np.zeros(size + 1, np.int64), np.empty(_BYTES_PER_ENTRY * size + PADDING, np.uint8)
+        is_wanted = np.array([name in inner.names for name in inner.listed])
+        entries = EntryArrays(
+            *(np.zeros(1, np.int64), event, name, role, np.ones(size), offsets[:-1], offsets[1:], keys),
+            *(table.data, table.offsets, is_wanted, np.full(len(is_wanted), -1, np.int32)),
+            time_name=-1,
+            has_nodes=bool(inner.paths),
+        )
+        return prepared(entries)
+
+
+@kernel
+def _list_elements(block, events, paths, names, path_name, self_name, inner_paths, is_path, entries, owner, others):  # type: ignore[no-untyped-def]
+    """Write the entries of each element of the ``events``, and its event to ``owner``.
+
+    ``paths`` and ``names`` are the name tables of the elements' paths and of the nested index. In the latter, `PATH`
+    and `SELF` have the ids ``path_name`` and ``self_name``, and the first ``inner_paths`` names need nodes.
+
+    Returns
+    -------
+    count, rest
+        The number of elements, or -1 if ``entries`` is too small; and the number of events of unknown structure, which
+        are written to ``others``.
+    """
+    nodes, bounds = block.nodes, block.name_offsets
+    for attribute in range(len(is_path)):
+        start = bounds[attribute] + 1
+        is_path[attribute] = find_name(paths, block.names, start, bounds[attribute + 1] - start) >= 0
+    entries.size[0], count, rest, fits = 0, 0, 0, True
+    for event in events:
+        first, stop, is_known = nodes.start[event], nodes.start[event + 1], True
+        for node in range(first, stop):
+            is_known &= nodes.term[node] != UNKNOWN
+        if not is_known:
+            others[rest], rest = event, rest + 1
+            continue
+        for node in range(first, stop):
+            path, term = nodes.attribute[node], nodes.term[node]
+            if not is_path[path] or (term < 0 and term != OBJECT):
+                continue
+            start, length = bounds[path], bounds[path + 1] - bounds[path]
+            fits &= _append(count, path_name, VALUE, block.names, start, length, entries)
+            if term >= 0:
+                fits &= _append_node(count, self_name, term, inner_paths, block, entries)
+            for member in range(node + 1, stop if term == OBJECT else 0):
+                own, end = bounds[nodes.attribute[member]], bounds[nodes.attribute[member] + 1]
+                dot = own + length
+                if (
+                    dot >= end
+                    or block.names[dot] != _DOT
+                    or not same_bytes(block.names, own, block.names, start, length)
+                ):
+                    break
+                if dot + 1 == end or block.names[dot + 1]:  # names that start with NUL are reserved
+                    name = find_name(names, block.names, dot + 1, end - dot - 1)
+                    fits &= _append_node(count, name, nodes.term[member], inner_paths, block, entries)
+            if not fits:
+                return -1, rest
+            owner[count], count = event, count + 1
+    return count, rest
+
+
+@inlined
+def _append_node(element, name, term, inner_paths, block, entries):  # type: ignore[no-untyped-def]
+    """Append a node of the block under a name of the nested index, if that needs it. Return whether it fits."""
+    if name < 0 or (term < 0 and name >= inner_paths):
+        return True
+    start = block.key_offsets[max(term, 0)]
+    length = block.key_offsets[term + 1] - start if term >= 0 else 0
+    return _append(element, name, VALUE if term >= 0 else term, block.keys, start, length, entries)
+
+
+@kernel
+def _append(element, name, role, keys, start, length, entries):  # type: ignore[no-untyped-def]
+    n = entries.size[0]
+    if n == len(entries.name) or entries.start[n] + length + PADDING > len(entries.keys):
+        return False
+    entries.event[n], entries.name[n], entries.role[n] = element, name, role
+    entries.stop[n], entries.size[0] = copy_bytes(keys, start, length, entries.keys, entries.start[n]), n + 1
+    return True

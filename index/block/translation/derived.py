@@ -1,0 +1,108 @@
+"""Decides how each derived attribute of a segment is computed: by the translation kernel, or by an evaluator."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+import numpy as np
+
+from tocsin.index.block.side_indexes.evaluator import Evaluator, Results
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.columns.value_rows import number_rows
+from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.events.any_field import with_fields
+from tocsin.index.events.column import Entries, Texts
+from tocsin.index.events.derivations import Family, families
+from tocsin.index.events.derived_columns import columns_of
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.projection import Projection
+from tocsin.index.logic.attribute_names import fields_prefix, parse_derivation
+
+LOWER, FOLD, REVERSE = 1, 2, 4
+"""The steps of a *variant*, which are applied in this order. A variant costs about as much as copying its value."""
+
+_STEPS = {"lower": LOWER, "~fold": FOLD, "~reverse": REVERSE}
+
+
+class DerivedAttributes:
+    """The derived attributes among the ``names`` of a segment's attributes, which are given by ordinal.
+
+    Attributes
+    ----------
+    variants
+        The base attribute, the steps and the ordinal of each variant.
+    evaluators
+        The evaluators of all others, and of the attributes ``prefix.*``.
+    families
+        All that derive from a plain attribute.
+    """
+
+    def __init__(self, names: Sequence[str]) -> None:
+        self.variants: list[tuple[str, int, int]] = []
+        others: dict[str, int] = {}
+        of_fields: dict[str, int] = {}
+        for ordinal, name in enumerate(names):
+            if not name.startswith("\0"):
+                continue
+            if fields_prefix(name) is not None:
+                of_fields[name] = ordinal
+            elif (derivation := parse_derivation(name)) is not None:
+                steps = [_STEPS.get(step.function, 0) for step in derivation.steps]
+                if all(steps) and steps == sorted(set(steps)):
+                    self.variants.append((derivation.base, sum(steps), ordinal))
+                else:
+                    others[name] = ordinal
+        self.families = families([*others, *(names[ordinal] for _, _, ordinal in self.variants)])
+        self.evaluators = [_of_family(family, others) for family in families(others)]
+        if of_fields:
+            self.evaluators.append(_of_fields(of_fields))
+
+
+def _of_family(family: Family, ordinals: Mapping[str, int]) -> Evaluator:
+    base: Family | str = family
+    while isinstance(base, Family):
+        base = base.source
+    run = partial(_run_family, family, _ordinals_of(family, ordinals))
+    return Evaluator(run, attributes=family.names, triggers=[base], reads=Projection(frozenset([base])))
+
+
+def _of_fields(ordinals: Mapping[str, int]) -> Evaluator:
+    prefixes = frozenset(prefix for name in ordinals if (prefix := fields_prefix(name)) is not None)
+    derived = families(name for name in ordinals if parse_derivation(name) is not None)
+    members = {family: _ordinals_of(family, ordinals) for family in derived}
+
+    def run(block: EventBlock, events: Int64s, results: Results) -> None:
+        chosen = block.select(events, prefixes)
+        extended = with_fields(chosen, prefixes)
+        attribute = np.array([ordinals.get(name, -1) for name in extended.attributes], np.int32)
+        if (attribute >= 0).any():
+            entries = Entries(events.astype(np.int32)[extended.entry_event], extended.term, extended.weight)
+            results.add_values(attribute[extended.term_attribute], extended.keys, entries)
+        for family, own in members.items():
+            _add_columns(family, own, extended, events, results)
+
+    return Evaluator(run, attributes=list(ordinals), reads=Projection(prefixes=prefixes), reads_documents=True)
+
+
+def _ordinals_of(family: Family, ordinals: Mapping[str, int]) -> Int32s:
+    return np.array([ordinals[name] for name in family.names], np.int32)
+
+
+def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s, results: Results) -> None:
+    """Use the columns of the whole block if most events need them, because other segments can share those."""
+    if family in block.columns or 2 * len(events) > block.size:
+        _add_columns(family, ordinals, block, None, results)
+    else:
+        _add_columns(family, ordinals, block.select(events), events, results)
+
+
+def _add_columns(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s | None, results: Results) -> None:
+    """Add the values of a family. ``events`` has the numbers of the block's events, if they differ from its own."""
+    for column in columns_of(block, family):
+        keys = [number_rows(column.numbers)] if len(column.numbers.whole) else []
+        keys += [Texts.of(column.texts).keys] if column.texts else []
+        entries = column.entries
+        if events is not None:
+            entries = entries._replace(event=events.astype(np.int32)[entries.event])
+        results.add_values(ordinals[column.member], keys[0] if len(keys) == 1 else ByteRows.concatenate(keys), entries)

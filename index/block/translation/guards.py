@@ -1,0 +1,292 @@
+"""Guards: the cheap conditions under which an event needs an evaluator.
+
+A posting *mentions* an evaluator if it tests or scores one of that evaluator's predicates. The posting's guard is the
+conjunction of its access predicate, its secondary predicate and those top-level conjuncts of its match program that
+have only cheap literals. If none of an evaluator's guards holds for an event, no posting that mentions it can match,
+whatever the evaluator would find. Its predicates can then stay false, and its attributes absent.
+
+Guards are derived from the postings when a segment is first used, so segments do not store them.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+
+from tocsin.index.block.format.layout import (
+    ADD,
+    INTERVAL,
+    LAST,
+    LINEAR,
+    MATCH_ALL,
+    NEGATED,
+    POP_LAST,
+    PUSH,
+    ROW_SHIFT,
+    SUM,
+    THRESHOLD,
+    Bools,
+    Int32s,
+    Int64s,
+    PostingArrays,
+    PredicateArrays,
+    PredicateOffsets,
+    ScoreArrays,
+)
+from tocsin.index.block.format.posting_offsets import decode_head
+from tocsin.index.columns.lower_bound import lower_bound
+from tocsin.index.columns.slices import starts_of
+from tocsin.index.jit.kernel import bundle, inlined, kernel
+
+CHEAP, OPAQUE = -1, -2
+"""Instead of an evaluator: a guard can test the predicate, or it cannot although the predicate needs no evaluator."""
+
+MAX_GUARDS = 256
+"""If an evaluator has more guards under one key, the key alone stands for them. Testing all would cost too much."""
+
+MAX_WORDS = 64
+"""A guard leaves out the conjuncts that would make it longer than this."""
+
+
+@bundle
+class Guards(NamedTuple):
+    """The guards of a segment. Each is listed under a *key*: a term that it requires, or else `MATCH_ALL`.
+
+    Attributes
+    ----------
+    is_unguarded
+        bool [evaluators]: whether some posting mentions the evaluator and has nothing cheap to test.
+    key_start
+        int32 [keys + 1]: the first run of each predicate id, up to the largest key.
+    run_evaluator, run_start
+        int32 [runs], int64 [runs + 1]: the evaluator and the guards of each run. A run without guards always holds.
+    begin, end, words
+        Each guard is ``words[begin:end]``: literals as in a match program, without intervals or nesting.
+    first_in, first_range
+        See `PredicateOffsets`.
+    """
+
+    is_unguarded: Bools
+    key_start: Int32s
+    run_evaluator: Int32s
+    run_start: Int64s
+    begin: Int64s
+    end: Int64s
+    words: Int32s
+    first_in: int
+    first_range: int
+
+
+@bundle
+class _Found(NamedTuple):
+    """The guards in posting order. ``size`` has the numbers of guards and of words, even of those that did not fit.
+
+    ``row_evaluator`` is the input. The arrays from ``guard`` on are scratch space: the current posting's guard, the
+    number of evaluators that it mentions followed by those evaluators, and the last posting that mentioned each.
+    """
+
+    row_evaluator: Int32s
+    first_in: int
+    is_unguarded: Bools
+    size: Int64s
+    key: Int64s
+    begin: Int64s
+    end: Int64s
+    words: Int32s
+    guard: Int32s
+    mentioned: Int32s
+    last_posting: Int64s
+
+
+def derive_guards(
+    rows: PredicateArrays, postings: PostingArrays, scores: ScoreArrays, row_evaluator: Int32s, evaluators: int
+) -> Guards:
+    """Return a segment's guards. ``row_evaluator`` has each predicate's evaluator, `CHEAP` or `OPAQUE`."""
+    first_in, first_range, _, _ = PredicateOffsets.of(rows, postings)
+    is_unguarded, size = np.zeros(evaluators, np.bool_), np.zeros(2, np.int64)
+    for _ in range(2):  # the first pass finds the unguarded evaluators, and bounds on the sizes
+        key, begin, end = np.empty((3, size[0]), np.int64)
+        words, size = np.empty(size[1], np.int32), np.zeros(2, np.int64)
+        if not is_unguarded.all():
+            scratch = np.empty(MAX_WORDS, np.int32), np.zeros(evaluators + 1, np.int32), np.full(evaluators, -1)
+            found = _Found(row_evaluator, first_in, is_unguarded, size, key, begin, end, words, *scratch)
+            _list_guards(postings, scores, found)
+    order = np.argsort(key[: size[0]], kind="stable")
+    runs, counts = np.unique(key[order], return_counts=True)
+    order = order[np.repeat(counts <= MAX_GUARDS, counts)]
+    key_start = np.searchsorted(runs >> 32, np.arange((runs >> 32).max(initial=-1) + 2)).astype(np.int32)
+    run_start = starts_of(np.where(counts <= MAX_GUARDS, counts, 0), len(runs))
+    kept = words[: size[1] if len(order) else 0].copy()
+    return Guards(
+        is_unguarded, key_start, runs.astype(np.int32), run_start, begin[order], end[order], kept, first_in, first_range
+    )
+
+
+@kernel
+def _list_guards(postings, scores, found):  # type: ignore[no-untyped-def]
+    slots = len(postings.group_start) - 1
+    for slot in range(slots + 1):  # the shared groups come last
+        p = slot % len(found.row_evaluator) if slot < slots else MATCH_ALL
+        stop = postings.group_start[slot + 1] if slot < slots else len(postings.group_second)
+        for group in range(postings.group_start[slot], stop):
+            word, q = np.int64(postings.group_word[group]), np.int64(postings.group_second[group])
+            for posting in range(postings.group_record[group], postings.group_record[group + 1]):
+                kind, k, end, word = decode_head(np.int64(postings.record_head[posting]), postings.words, word)
+                found.mentioned[0] = 0
+                length = _read_conjuncts(posting, p, q, postings.words, k, end, found)
+                if kind > LINEAR:
+                    _read_score_program(posting, postings.words[end], scores, found)
+                if found.mentioned[0]:
+                    _add_guard(length, found)
+
+
+@kernel
+def _read_conjuncts(posting, p, q, words, k, end, found):  # type: ignore[no-untyped-def]
+    """Note the evaluators of a posting's predicates, write its guard to ``found.guard``, and return the length."""
+    n = 0
+    for row in (np.int64(p), q):
+        if row != MATCH_ALL and _mention(posting, row, found):
+            found.guard[n], n = row << ROW_SHIFT | LAST, n + 1
+    kept, depth, is_cheap = n, 0, True
+    while k < end:
+        word, k = np.int64(words[k]), k + 1
+        if word == PUSH:
+            k, depth, is_cheap = k + 1, depth + 1, False
+            continue
+        if word < 0:
+            depth -= 1
+        else:
+            is_cheap &= _mention(posting, word >> ROW_SHIFT, found) and n < MAX_WORDS
+            k += 3 if word & INTERVAL else 0
+            if is_cheap:
+                found.guard[n], n = word, n + 1
+        if depth == 0 and (word == POP_LAST or (word >= 0 and word & LAST)):
+            kept = n = n if is_cheap else kept
+            is_cheap = True
+    return kept
+
+
+@kernel
+def _read_score_program(posting, clause, scores, found):  # type: ignore[no-untyped-def]
+    """Note the evaluators of the literals and leaves of a score program, which a match program may not have."""
+    program, scoring = scores.score_program, scores.clause_scoring[clause]
+    k = scores.score_start[clause] + (4 if scoring == THRESHOLD else 0)
+    while k < scores.score_start[clause + 1]:
+        if scoring != SUM:
+            word, k = program[k], k + (3 if program[k] == ADD else 1)
+            if word < 0:
+                continue
+            _mention(posting, np.int64(word >> 1), found)
+        leaf, k = program[k], k + 1
+        if leaf >= 0 and scores.leaf_start[leaf] < scores.leaf_start[leaf + 1]:
+            _mention(posting, 1 + np.int64(scores.leaf_term[scores.leaf_start[leaf]]), found)
+
+
+@inlined
+def _mention(posting, row, found):  # type: ignore[no-untyped-def]
+    """Note a predicate's evaluator, and return whether the predicate is cheap."""
+    evaluator = found.row_evaluator[row]
+    if evaluator >= 0 and found.last_posting[evaluator] != posting:
+        found.last_posting[evaluator] = posting
+        found.mentioned[0] += 1
+        found.mentioned[found.mentioned[0]] = evaluator
+    return evaluator == CHEAP
+
+
+@kernel
+def _add_guard(length, found):  # type: ignore[no-untyped-def]
+    """Add ``found.guard[:length]`` for each mentioned evaluator. The first key is the most selective one."""
+    key, guard, first = np.int64(MATCH_ALL), found.guard, found.size[0]
+    for i in range(length - 1, -1, -1):
+        is_alone = guard[i] & (LAST | NEGATED) == LAST and (i == 0 or guard[i - 1] & LAST)
+        if is_alone and guard[i] >> ROW_SHIFT < found.first_in:
+            key = np.int64(guard[i] >> ROW_SHIFT)
+    for evaluator in found.mentioned[1 : 1 + found.mentioned[0]]:
+        found.is_unguarded[evaluator] |= length == 0
+        if not found.is_unguarded[evaluator]:
+            n, found.size[0] = found.size[0], found.size[0] + 1
+            if n < len(found.key):
+                found.key[n], found.begin[n], found.end[n] = (
+                    key << 32 | evaluator,
+                    found.size[1],
+                    found.size[1] + length,
+                )
+    if found.size[0] > first:
+        for i in range(length if found.size[1] + length <= len(found.words) else 0):
+            found.words[found.size[1] + i] = guard[i]
+        found.size[1] += length
+
+
+@kernel
+def apply_guards(guards, rows, translated, first, stop, row_entry, state, wanted):  # type: ignore[no-untyped-def]
+    """Add 1 to the ``state`` of each evaluator whose state is ``wanted``, if one of its guards holds for an event.
+
+    The event has the entries ``first`` to ``stop`` of the log. ``row_entry`` (int32) is scratch space for `has_row`.
+    """
+    for entry in range(first, stop):
+        term = translated.log_term[entry]
+        row_entry[translated.term_row[term]] = row_entry[translated.exists_row[term]] = entry
+    for i in range(2 * first - 1, 2 * stop):
+        key = MATCH_ALL
+        if i >= 2 * first:
+            term = translated.log_term[i >> 1]
+            key = translated.exists_row[term] if i & 1 else translated.term_row[term]
+            if key == MATCH_ALL or row_entry[key] != i >> 1:
+                continue
+        if key + 1 >= len(guards.key_start):
+            continue
+        for run in range(guards.key_start[key], guards.key_start[key + 1]):
+            if state[guards.run_evaluator[run]] == wanted:
+                guard, last = guards.run_start[run], guards.run_start[run + 1]
+                holds = guard == last
+                while guard < last and not holds:
+                    holds, guard = _holds(guards, guard, rows, translated, first, stop, row_entry), guard + 1
+                state[guards.run_evaluator[run]] += holds
+
+
+@inlined
+def has_row(row, translated, first, stop, row_entry):  # type: ignore[no-untyped-def]
+    """Return whether one of the entries ``first`` to ``stop`` of the log sets a predicate.
+
+    If one does, ``row_entry[row]`` must be such an entry. As in a sparse set, it can hold anything otherwise.
+    """
+    entry = row_entry[row]
+    if not first <= entry < stop:
+        return False
+    term = translated.log_term[entry]
+    return translated.term_row[term] == row or translated.exists_row[term] == row
+
+
+@inlined
+def _holds(guards, guard, rows, translated, first, stop, row_entry):  # type: ignore[no-untyped-def]
+    union = False
+    for word in guards.words[guards.begin[guard] : guards.end[guard]]:
+        row = np.int64(word >> ROW_SHIFT)
+        if row < guards.first_in:
+            is_true = row == MATCH_ALL or has_row(row, translated, first, stop, row_entry)
+        else:
+            is_true = _is_derived_true(guards, row, rows, translated, first, stop)
+        union |= is_true != (word & NEGATED != 0)
+        if word & LAST:
+            if not union:
+                return False
+            union = False
+    return True
+
+
+@kernel
+def _is_derived_true(guards, row, rows, translated, first, stop):  # type: ignore[no-untyped-def]
+    """Return whether an event satisfies an ``in`` or range predicate."""
+    for term in translated.log_term[first:stop]:
+        if row >= guards.first_range:
+            i = row - guards.first_range
+            is_on_axis = translated.axis[term] == rows.range_ladder[i]
+            if is_on_axis and rows.range_low[i] <= translated.cell[term] <= rows.range_high[i]:
+                return True
+        elif translated.term_row[term]:
+            i, wanted = row - guards.first_in, translated.term_row[term] - 1
+            at = lower_bound(rows.in_term, rows.in_start[i], rows.in_start[i + 1], wanted)
+            if at < rows.in_start[i + 1] and rows.in_term[at] == wanted:
+                return True
+    return False

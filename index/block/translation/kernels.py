@@ -1,0 +1,283 @@
+"""The kernels that fill a `TranslatedBlock`. One that returns False has run out of space, and has added nothing."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from tocsin.index.block.chunks.term_lookup import look_up_terms
+from tocsin.index.block.chunks.translated_block import (
+    ENTRIES,
+    EVENTS,
+    HITS,
+    KEY_BYTES,
+    NAMES,
+    PENDING,
+    REQUESTS,
+    TERMS,
+    reserve,
+)
+from tocsin.index.block.translation.derived import FOLD, LOWER, REVERSE
+from tocsin.index.block.translation.guards import apply_guards, has_row
+from tocsin.index.block.translation.string_tests import run_tests
+from tocsin.index.columns.terms import find_key, home_slot
+from tocsin.index.events import block_arrays
+from tocsin.index.events.block_arrays import NULL, OBJECT, UNKNOWN
+from tocsin.index.jit.kernel import inlined, kernel
+from tocsin.index.text.case_maps import MAX_GROWTH, map_case, reverse_text
+from tocsin.index.text.spans import KIND_BYTES, TEXT_KIND, copy_bytes
+
+FULL, COMPLETE, INCOMPLETE = range(3)
+"""The results of `translate_block`. An `INCOMPLETE` block has requests or pending pairs, and needs `finish_block`."""
+
+_BLOCK_EVENTS, _BLOCK_NAMES, _BLOCK_TERMS = block_arrays.EVENTS, block_arrays.ATTRIBUTES, block_arrays.TERMS
+
+
+@kernel
+def translate_block(tables, scratch, block, has_nodes, translated):  # type: ignore[no-untyped-def]
+    """Translate `BlockArrays`: find the cheap predicates, apply the guards, and run the string tests that are needed.
+
+    ``has_nodes`` tells whether the block's nodes cover the segment's paths.
+    """
+    size, events = translated.size, block.counts[_BLOCK_EVENTS]
+    size[:], translated.key_offsets[0] = 0, 0
+    nodes = block.nodes.start[events] if has_nodes else 0
+    fits = reserve(translated, EVENTS, events) & reserve(translated, NAMES, block.counts[_BLOCK_NAMES])
+    if not (fits & reserve(translated, ENTRIES, block.offsets[events] + nodes)):
+        return FULL
+    size[EVENTS] = events
+    if not _add_block_terms(tables, block, translated):
+        return FULL
+    look_up_terms(tables.terms, translated, 0, size[TERMS])
+    for event in range(events):
+        first = size[ENTRIES]
+        if not _add_entries(scratch, block, event, translated):
+            return FULL
+        if len(scratch.state) and not _find_needs(tables, scratch, block, has_nodes, event, first, translated):
+            return FULL
+    if len(scratch.state) > tables.first_compiled and not run_tests(
+        tables.strings, scratch, translated, 0, size[TERMS]
+    ):
+        return FULL
+    if size[REQUESTS] or size[PENDING]:
+        return INCOMPLETE
+    finish_block(translated)
+    return COMPLETE
+
+
+@kernel
+def _add_block_terms(tables, block, translated):  # type: ignore[no-untyped-def]
+    """Add the block's terms under their own numbers, and then their variants."""
+    ordinal, terms, names = translated.ordinal, block.counts[_BLOCK_TERMS], tables.names
+    for name in range(block.counts[_BLOCK_NAMES]):
+        start, stop = block.name_offsets[name], block.name_offsets[name + 1]
+        ordinal[name] = find_key(names, home_slot(names, 0, block.names, start, stop), 0, block.names, start, stop)
+    variants, size = 0, 0
+    for term in range(terms):
+        attribute = ordinal[block.term_attribute[term]]
+        if attribute >= 0:
+            count = tables.variant_start[attribute + 1] - tables.variant_start[attribute]
+            variants += count
+            size += (1 + count) * (block.key_offsets[term + 1] - block.key_offsets[term])
+    if not (reserve(translated, TERMS, terms + variants) & reserve(translated, KEY_BYTES, size)):
+        return False
+    for term in range(terms):
+        _copy_term(ordinal[block.term_attribute[term]], block.keys, block.key_offsets, term, translated)
+    for term in range(terms):
+        translated.first_variant[term], attribute = translated.size[TERMS], translated.attribute[term]
+        start, stop = translated.key_offsets[term], translated.key_offsets[term + 1]
+        if start < stop and translated.keys[start] == TEXT_KIND:
+            for variant in range(tables.variant_start[attribute], tables.variant_start[attribute + 1]):
+                if not _add_variant(tables, variant, start + KIND_BYTES, stop, translated):
+                    return False
+    translated.first_variant[terms] = translated.size[TERMS]
+    return True
+
+
+@inlined
+def _copy_term(attribute, keys, offsets, row, translated):  # type: ignore[no-untyped-def]
+    """Append a term. One whose attribute is -1 gets no key."""
+    stop = offsets[row + 1] if attribute >= 0 else offsets[row]
+    _append_term(
+        attribute, copy_bytes(keys, offsets[row], stop, translated.keys, translated.size[KEY_BYTES]), translated
+    )
+
+
+@inlined
+def _append_term(attribute, key_stop, translated):  # type: ignore[no-untyped-def]
+    term = translated.size[TERMS]
+    translated.attribute[term], translated.key_offsets[term + 1] = attribute, key_stop
+    translated.is_tested[term, 0] = translated.is_tested[term, 1] = 0
+    translated.size[TERMS], translated.size[KEY_BYTES] = term + 1, key_stop
+
+
+@kernel
+def _add_variant(tables, variant, start, stop, translated):  # type: ignore[no-untyped-def]
+    """Append a variant of the string ``keys[start:stop]``. Each step writes behind the result of the one before."""
+    keys, steps = translated.keys, tables.variant_steps[variant]
+    to = first = translated.size[KEY_BYTES] + KIND_BYTES
+    for step in (LOWER, FOLD, REVERSE):
+        if steps & step:
+            if not reserve(translated, KEY_BYTES, KIND_BYTES + to - first + MAX_GROWTH * (stop - start)):
+                return False
+            if step == REVERSE:
+                start, stop = to, reverse_text(keys, start, stop, to)
+            else:
+                start, stop = to, map_case(tables.lower if step == LOWER else tables.fold, keys, start, stop, to)
+            to = stop
+    keys[first - KIND_BYTES] = TEXT_KIND
+    stop = stop if start == first else copy_bytes(keys, start, stop, keys, first)
+    _append_term(tables.variant_attribute[variant], stop, translated)
+    return True
+
+
+@inlined
+def _add_entries(scratch, block, event, translated):  # type: ignore[no-untyped-def]
+    """Log an event's values and their variants. Equal variants of several values keep only the largest weight."""
+    first = translated.size[ENTRIES]
+    for entry in range(block.offsets[event], block.offsets[event + 1]):
+        term, weight = block.term[entry], block.weight[entry]
+        if translated.attribute[term] < 0:
+            continue
+        if not reserve(translated, ENTRIES, 1 + translated.first_variant[term + 1] - translated.first_variant[term]):
+            return False
+        _log(event, term, weight, translated)
+        for variant in range(translated.first_variant[term], translated.first_variant[term + 1]):
+            row, known = translated.term_row[variant], scratch.row_entry[translated.term_row[variant]]
+            if row and has_row(row, translated, first, translated.size[ENTRIES], scratch.row_entry):
+                translated.log_weight[known] = max(translated.log_weight[known], weight)
+            else:
+                scratch.row_entry[row] = translated.size[ENTRIES]
+                _log(event, variant, weight, translated)
+    return True
+
+
+@inlined
+def _log(event, term, weight, translated):  # type: ignore[no-untyped-def]
+    n, translated.size[ENTRIES] = translated.size[ENTRIES], translated.size[ENTRIES] + 1
+    translated.log_event[n], translated.log_term[n], translated.log_weight[n] = event, term, weight
+
+
+@kernel
+def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  # type: ignore[no-untyped-def]
+    """Add the nulls and objects of an event whose entries start at ``first``, and find the evaluators that it needs."""
+    scratch.clock[0] += 2
+    stop, needed, attributes = translated.size[ENTRIES], scratch.clock[0] + 1, len(tables.null_row)
+    count, is_known = _call_for(attributes, tables, scratch, 0), has_nodes
+    for entry in range(first, stop):
+        count = _call_for(translated.attribute[translated.log_term[entry]], tables, scratch, count)
+    for node in range(block.nodes.start[event] if has_nodes else 0, block.nodes.start[event + 1] if has_nodes else 0):
+        kind = block.nodes.term[node]
+        if kind == UNKNOWN:
+            is_known = False
+        elif kind < 0 and translated.ordinal[block.nodes.attribute[node]] >= 0:
+            path = translated.ordinal[block.nodes.attribute[node]]
+            count = _call_for(path, tables, scratch, count)
+            row = tables.null_row[path] if kind == NULL else tables.object_row[path] if kind == OBJECT else 0
+            if row and not _add_truth(event, row, stop, scratch, translated):
+                return False
+    if not is_known:
+        count = _call_for(attributes + 1, tables, scratch, count)
+    has_guarded = False
+    for evaluator in scratch.called[:count]:
+        scratch.state[evaluator] += tables.guards.is_unguarded[evaluator]
+        has_guarded |= not tables.guards.is_unguarded[evaluator]
+    if has_guarded:
+        apply_guards(tables.guards, tables.rows, translated, first, stop, scratch.row_entry, scratch.state, needed - 1)
+    for evaluator in scratch.called[:count]:
+        if evaluator < tables.first_compiled and scratch.state[evaluator] == needed:
+            if not reserve(translated, REQUESTS, 1):
+                return False
+            n, translated.size[REQUESTS] = translated.size[REQUESTS], translated.size[REQUESTS] + 1
+            translated.request_event[n], translated.request_evaluator[n] = event, evaluator
+    for term in translated.log_term[first : stop if count else first]:
+        for kind in range(2):
+            evaluator = tables.strings.evaluator[translated.attribute[term], kind]
+            if evaluator >= 0 and scratch.state[evaluator] == needed:
+                translated.is_tested[term, kind] = 1
+    return True
+
+
+@inlined
+def _call_for(trigger, tables, scratch, count):  # type: ignore[no-untyped-def]
+    """Append the evaluators of a trigger to the ``count`` that the event calls for; return their new number."""
+    for i in range(tables.trigger_start[trigger], tables.trigger_start[trigger + 1]):
+        if scratch.state[tables.trigger[i]] != scratch.clock[0]:
+            scratch.state[tables.trigger[i]], scratch.called[count] = scratch.clock[0], tables.trigger[i]
+            count += 1
+    return count
+
+
+@kernel
+def _add_truth(event, row, first, scratch, translated):  # type: ignore[no-untyped-def]
+    """Give an event a term that sets a predicate, unless one of its entries from ``first`` on does so."""
+    if has_row(row, translated, first, translated.size[ENTRIES], scratch.row_entry):
+        return True
+    if not (reserve(translated, TERMS, 1) & reserve(translated, ENTRIES, 1)):
+        return False
+    term, scratch.row_entry[row] = translated.size[TERMS], translated.size[ENTRIES]
+    _append_term(-1, translated.size[KEY_BYTES], translated)
+    translated.term_row[term], translated.exists_row[term] = 0, row
+    translated.axis[term], translated.cell[term], translated.term_axis[term] = -1, 0, -1
+    _log(event, term, 1.0, translated)
+    return True
+
+
+@kernel
+def add_truths(scratch, event, start, rows, translated):  # type: ignore[no-untyped-def]
+    """See `tocsin.index.block.side_indexes.evaluator.Results.add_truths`."""
+    if not (reserve(translated, TERMS, len(rows)) & reserve(translated, ENTRIES, len(rows))):
+        return False
+    first = translated.size[ENTRIES]
+    for i in range(len(event)):
+        if i and event[i] != event[i - 1]:
+            first = translated.size[ENTRIES]
+        for row in rows[start[i] : start[i + 1]]:
+            _add_truth(event[i], row, first, scratch, translated)
+    return True
+
+
+@kernel
+def add_values(tables, scratch, attribute, keys, offsets, event, place, weight, translated):  # type: ignore[no-untyped-def]
+    """See `tocsin.index.block.side_indexes.evaluator.Results.add_values`. All string tests of the values are run."""
+    size = translated.size
+    fits = reserve(translated, TERMS, len(attribute)) & reserve(translated, KEY_BYTES, len(keys))
+    if not (fits & reserve(translated, ENTRIES, len(event))):
+        return False
+    first, key_bytes, hits, pending = size[TERMS], size[KEY_BYTES], size[HITS], size[PENDING]
+    for row in range(len(attribute)):
+        _copy_term(attribute[row], keys, offsets, row, translated)
+        for kind in range(2 if attribute[row] >= 0 else 0):
+            translated.is_tested[first + row, kind] = tables.strings.evaluator[attribute[row], kind] >= 0
+    if not run_tests(tables.strings, scratch, translated, first, size[TERMS]):
+        size[TERMS], size[KEY_BYTES], size[HITS], size[PENDING] = first, key_bytes, hits, pending
+        return False
+    look_up_terms(tables.terms, translated, first, size[TERMS])
+    for entry in range(len(event)):
+        if attribute[place[entry]] >= 0:
+            _log(event[entry], first + place[entry], weight[entry], translated)
+    return True
+
+
+@kernel
+def finish_block(translated):  # type: ignore[no-untyped-def]
+    """Group the entries by event and the hits by term, with stable counting sorts."""
+    size, offsets, test_start = translated.size, translated.offsets, translated.test_start
+    _count(translated.log_event[: size[ENTRIES]], offsets[: size[EVENTS] + 2])
+    for entry in range(size[ENTRIES]):
+        to = offsets[translated.log_event[entry] + 1]
+        translated.term[to], translated.weight[to] = translated.log_term[entry], translated.log_weight[entry]
+        offsets[translated.log_event[entry] + 1] = to + 1
+    _count(translated.hit_term[: size[HITS]], test_start[: size[TERMS] + 2])
+    for hit in range(size[HITS]):
+        to = test_start[translated.hit_term[hit] + 1]
+        translated.test_row[to], test_start[translated.hit_term[hit] + 1] = translated.hit_row[hit], to + 1
+
+
+@kernel
+def _count(groups, starts):  # type: ignore[no-untyped-def]
+    """Set ``starts[g + 1]`` to the start of group g, so that filling the groups turns ``starts`` into their offsets."""
+    starts[:] = 0
+    for group in groups:
+        starts[np.int64(group) + 2] += 1
+    for i in range(2, len(starts)):
+        starts[i] += starts[i - 1]

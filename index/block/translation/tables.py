@@ -1,0 +1,216 @@
+"""The tables with which blocks are translated for one segment. They are derived from its arrays on first use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from tocsin.index.block.chunks.term_lookup import TermTables
+from tocsin.index.block.format.layout import (
+    EndpointArrays,
+    Int32s,
+    Int64s,
+    PostingArrays,
+    PredicateArrays,
+    ScoreArrays,
+)
+from tocsin.index.block.side_indexes.lookup import SideIndexes
+from tocsin.index.block.translation.derived import FOLD, LOWER, DerivedAttributes
+from tocsin.index.block.translation.guards import CHEAP, OPAQUE, Guards, derive_guards
+from tocsin.index.block.translation.string_tests import NEEDLES, PATTERNS, StringTables, StringTests
+from tocsin.index.columns.terms import Dictionary, DictionaryArrays, bytes_value
+from tocsin.index.columns.value_rows import value_rows
+from tocsin.index.contract.arrays import load_group
+from tocsin.index.contract.engine import Parts
+from tocsin.index.events.projection import Projection
+from tocsin.index.jit.kernel import bundle
+from tocsin.index.jit.prepared import prepared
+from tocsin.index.logic.attribute_names import fields_prefix, parse_derivation
+from tocsin.index.text.case_maps import NO_MAP, CaseMap, fold_map, lower_map
+from tocsin.index.text.prefilter import PrefilterScratch
+from tocsin.index.text.substrings import NeedleScratch
+
+
+@bundle
+class Tables(NamedTuple):
+    """What the translation kernels know about a segment.
+
+    Attributes
+    ----------
+    names
+        The segment's attributes, followed by the other names that matter: base attributes, paths and triggers. The
+        arrays by attribute cover all of them.
+    variant_start, variant_steps, variant_attribute
+        The variants of each attribute; see `tocsin.index.block.translation.derived`.
+    null_row, object_row
+        int32 [attributes]: the id of the predicates ``explicit_null`` and ``is_object``, or 0.
+    trigger_start, trigger
+        The evaluators that a value or node of each attribute calls for. Two more lists follow: the evaluators for
+        every event, and those for an event of unknown structure.
+    first_compiled
+        Evaluators from this number on are string tests. Python calls the others.
+    """
+
+    names: DictionaryArrays
+    terms: TermTables
+    variant_start: Int64s
+    variant_steps: Int32s
+    variant_attribute: Int32s
+    lower: CaseMap
+    fold: CaseMap
+    null_row: Int32s
+    object_row: Int32s
+    trigger_start: Int64s
+    trigger: Int32s
+    first_compiled: int
+    guards: Guards
+    rows: PredicateArrays
+    strings: StringTables
+
+
+@bundle
+class TranslationScratch(NamedTuple):
+    """One thread's scratch space for translating blocks for one segment.
+
+    Attributes
+    ----------
+    clock, state
+        int64 [1], which grows by 2 with each event; int64 [evaluators]. An evaluator whose state equals the clock is
+        called for by the event, and one whose state is 1 more is needed by it.
+    called
+        int32 [evaluators]: the evaluators that the event calls for.
+    row_entry
+        See `tocsin.index.block.translation.guards.has_row`.
+    """
+
+    clock: Int64s
+    state: Int64s
+    called: Int32s
+    row_entry: Int32s
+    needles: NeedleScratch
+    patterns: PrefilterScratch
+
+    @classmethod
+    def of(cls, tables: Tables) -> TranslationScratch:
+        """Allocate the scratch space for a segment."""
+        evaluators, strings = len(tables.guards.is_unguarded), tables.strings
+        return cls(
+            *(np.zeros(1, np.int64), np.zeros(evaluators, np.int64), np.empty(evaluators, np.int32)),
+            np.zeros(tables.guards.first_in, np.int32),
+            NeedleScratch.of(strings.needles),
+            PrefilterScratch.of(strings.patterns.prefilter),
+        )
+
+
+class SegmentTables:
+    """Derives the `Tables` of a segment.
+
+    Attributes
+    ----------
+    evaluators
+        Those that Python calls, by number.
+    projection
+        What a block should have. It leaves out the prefixes of guarded evaluators, which fetch them for candidates.
+    reads_documents
+        Whether a block with this projection can be matched only if it also has its events.
+    has_derived
+        Whether an event's terms can be out of the order of its attributes.
+    """
+
+    def __init__(self, parts: Parts, side: SideIndexes | None) -> None:
+        dictionary = Dictionary.of(parts, "attribute")
+        names = [str(bytes_value(key)) for key in dictionary.keys]
+        derived = DerivedAttributes(names)
+        self.families, self.has_derived = derived.families, bool(derived.variants or derived.evaluators)
+        self.evaluators = [*derived.evaluators, *(side.evaluators if side else ())]
+        nulls, objects = (side.plan.nulls, side.plan.objects) if side else ({}, {})
+        bases = [base for base, _, _ in derived.variants]
+        triggers = [name for evaluator in self.evaluators for name in evaluator.triggers or ()]
+        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects]))
+        ordinal = {name: place for place, name in enumerate(every)}
+        if len(every) > len(names):
+            dictionary = Dictionary.build(np.zeros(len(every), np.int32), value_rows(every))
+
+        owner = np.full(len(every) + 1, CHEAP, np.int32)  # the last is for predicates without an attribute
+        for number, evaluator in enumerate(self.evaluators):
+            owner[[ordinal[name] for name in evaluator.attributes]] = number
+        tests, count = _number_tests(parts, owner, len(self.evaluators))
+        self.strings = StringTests(parts, 1 + len(parts["term_tags"]) + len(parts["exists_attribute"]), tests)
+        rows = load_group(PredicateArrays, parts)
+        row_evaluator = _evaluators_of_rows(parts, rows, owner, tests) if count else np.zeros(0, np.int32)
+        called = [(attribute, test) for (attribute, _), test in _listed(tests) if owner[attribute] == CHEAP]
+        for number, evaluator in enumerate(self.evaluators):
+            row_evaluator[np.asarray(evaluator.rows, np.int64)] = number
+            own = [len(every)] if evaluator.triggers is None else [ordinal[name] for name in evaluator.triggers]
+            called += [(attribute, number) for attribute in (*own, *[len(every) + 1] * bool(evaluator.reads.paths))]
+        guards = derive_guards(
+            rows, load_group(PostingArrays, parts), load_group(ScoreArrays, parts), row_evaluator, count
+        )
+
+        variants = [(ordinal[base], steps, attribute) for base, steps, attribute in derived.variants]
+        variant_start, variant_steps, variant_attribute = _by_first(variants, len(every), 2)
+        trigger_start, trigger = _by_first(called, len(every) + 2, 1)
+        self.tables = prepared(
+            Tables(
+                dictionary.held,
+                TermTables.of(parts, len(every)),
+                variant_start,
+                variant_steps,
+                variant_attribute,
+                lower_map() if any(steps & LOWER for _, steps, _ in variants) else NO_MAP,
+                fold_map() if any(steps & FOLD for _, steps, _ in variants) else NO_MAP,
+                np.array([nulls.get(name, 0) for name in every], np.int32),
+                np.array([objects.get(name, 0) for name in every], np.int32),
+                trigger_start,
+                trigger,
+                len(self.evaluators),
+                guards,
+                rows,
+                self.strings.tables,
+            )
+        )
+        plain = (name for name in names if parse_derivation(name) is None and fields_prefix(name) is None)
+        reads = [
+            evaluator.reads if is_unguarded else Projection(evaluator.reads.names, paths=evaluator.reads.paths)
+            for evaluator, is_unguarded in zip(self.evaluators, guards.is_unguarded, strict=False)
+        ]
+        self.projection = Projection.union([Projection(frozenset([*plain, *bases])), *reads])
+        has_unscanned_paths = self.projection.paths != self.projection.scanned_paths
+        self.reads_documents = has_unscanned_paths or any(evaluator.reads_documents for evaluator in self.evaluators)
+
+
+def _number_tests(parts: Parts, owner: Int32s, first: int) -> tuple[Int32s, int]:
+    """Return `StringTables.evaluator` and the number of all evaluators. An attribute's own evaluator takes priority."""
+    tests = np.full((len(owner) - 1, 2), -1, np.int32)
+    for kind, name in ((NEEDLES, "needle_attribute"), (PATTERNS, "pattern_attribute")):
+        tested = np.unique(parts[name])
+        tests[tested, kind], cheap = owner[tested], tested[owner[tested] == CHEAP]
+        tests[cheap, kind] = np.arange(first, first + len(cheap))
+        first += len(cheap)
+    return tests, first
+
+
+def _listed(tests: Int32s) -> Iterable[tuple[list[int], int]]:
+    return zip(np.argwhere(tests >= 0).tolist(), tests[tests >= 0].tolist(), strict=True)
+
+
+def _evaluators_of_rows(parts: Parts, rows: PredicateArrays, owner: Int32s, tests: Int32s) -> Int32s:
+    """Return the evaluator of each predicate, given that of each attribute and of its string tests."""
+    tags, endpoints = np.append(parts["term_tags"], -1), load_group(EndpointArrays, parts)
+    first_terms = np.where(np.diff(rows.in_start) > 0, np.append(rows.in_term, -1)[rows.in_start[:-1]], -1)
+    axes = np.concatenate([endpoints.number_attribute, endpoints.text_attribute, rows.member_attribute])
+    ranges = owner[axes[rows.range_ladder]]
+    outside = ranges[len(ranges) - (len(rows.outside_start) - 1) :]
+    outside[outside == CHEAP] = OPAQUE
+    of_tests = tests[parts["pattern_attribute"], PATTERNS], tests[parts["needle_attribute"], NEEDLES]
+    return np.concatenate(
+        [owner[-1:], owner[tags[:-1]], owner[rows.exists_attribute], *of_tests, owner[tags[first_terms]], ranges]
+    )
+
+
+def _by_first(items: Sequence[tuple[int, ...]], groups: int, columns: int) -> list[Any]:
+    """Group tuples by their first member. Return the groups' offsets, and the other members as int32 columns."""
+    group, *others = np.array(sorted(items), np.int32).reshape(-1, columns + 1).T.copy()
+    return [group.searchsorted(np.arange(groups + 1)), *others]

@@ -1,0 +1,76 @@
+"""Drives the two phases of translation: one kernel call, and then the evaluators that its guards have let through."""
+
+from __future__ import annotations
+
+from tocsin.index.block.chunks.translated_block import EVENTS, HITS, PENDING, REQUESTS, TERMS, Translation
+from tocsin.index.block.side_indexes import truths
+from tocsin.index.block.translation import kernels
+from tocsin.index.block.translation.tables import SegmentTables, TranslationScratch
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.columns.memory_budget import charge
+from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.events.column import Entries
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.prepared import prepared
+from tocsin.index.text.substrings import HIT_BYTES
+
+
+class Translator:
+    """Translates blocks for one segment. One thread may use it at a time."""
+
+    def __init__(self, segment: SegmentTables) -> None:
+        self._segment, self._tables, self._paths = segment, segment.tables, segment.projection.paths
+        self._scratch = prepared(TranslationScratch.of(segment.tables))
+        self._covering: frozenset[str] | None = None
+
+    def translate(self, block: EventBlock, translation: Translation) -> None:
+        """Fill ``translation.block``.
+
+        Raises
+        ------
+        tocsin.index.block.side_indexes.truths.TooManyTruths
+            The block must be split.
+        """
+        if block.paths is not self._covering and self._paths and self._paths <= block.paths:
+            self._covering = block.paths  # comparing the sets for each block would take longer than one event
+        arguments = self._tables, self._scratch, block.arrays, block.paths is self._covering
+        while (status := kernels.translate_block(*arguments, translation.block)) == kernels.FULL:
+            translation.grow()
+        if status == kernels.INCOMPLETE:
+            self._run_evaluators(block, translation)
+            if translation.block.size[PENDING]:
+                self._segment.strings.confirm(translation)
+            kernels.finish_block(translation.block)
+        if block.size > 1:
+            charge(HIT_BYTES * translation.block.size.item(HITS))
+
+    def _run_evaluators(self, block: EventBlock, translation: Translation) -> None:
+        translated = translation.block
+        if count := translated.size.item(REQUESTS):
+            event, evaluator = translated.request_event[:count].astype("int64"), translated.request_evaluator[:count]
+            results, numbers = _Results(self._segment, self._scratch, translation), set(evaluator.tolist())
+            for number in sorted(numbers):
+                self._segment.evaluators[number].run(
+                    block, event[evaluator == number] if len(numbers) > 1 else event, results
+                )
+
+
+class _Results:
+    """See `tocsin.index.block.side_indexes.evaluator.Results`."""
+
+    def __init__(self, segment: SegmentTables, scratch: TranslationScratch, translation: Translation) -> None:
+        self._tables, self._scratch, self._translation, self._truths = segment.tables, scratch, translation, 0
+
+    def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
+        size = self._translation.block.size
+        before = size.item(TERMS)
+        while not kernels.add_truths(self._scratch, event, start, rows, self._translation.block):
+            self._translation.grow()
+        self._truths += size.item(TERMS) - before
+        if self._truths > truths.MAX_PAIRS and size[EVENTS] > 1:
+            raise truths.TooManyTruths
+
+    def add_values(self, attribute: Int32s, keys: ByteRows, entries: Entries) -> None:
+        arguments = self._tables, self._scratch, attribute, keys.data, keys.offsets, *entries
+        while not kernels.add_values(*arguments, self._translation.block):
+            self._translation.grow()

@@ -1,0 +1,68 @@
+"""The parts of an event that subscriptions read. Decoding skips all others."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+from tocsin.index.events.name_table import NameTable, seeded_table
+from tocsin.schemas.functions.structure import parents_of
+
+
+@dataclass(frozen=True)
+class Projection:
+    """A set of attributes, and of paths whose structure is needed.
+
+    Attributes
+    ----------
+    names, prefixes
+        The attributes are those in ``names``, and those below a path in ``prefixes``. The empty prefix selects all.
+    paths
+        The paths at which nulls, objects and arrays are kept; see `tocsin.index.events.block_arrays.Nodes`.
+    """
+
+    names: frozenset[str] = frozenset()
+    prefixes: frozenset[str] = frozenset()
+    paths: frozenset[str] = frozenset()
+
+    @classmethod
+    def union(cls, projections: Iterable[Projection]) -> Projection:
+        """Return the parts that are in any of the projections."""
+        parts = [(projection.names, projection.prefixes, projection.paths) for projection in projections]
+        return cls(*(frozenset().union(*sets) for sets in zip(*parts, strict=True)))
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether every attribute is selected."""
+        return "" in self.prefixes
+
+    def __contains__(self, name: str) -> bool:
+        if name in self.names or self.is_complete:
+            return True
+        return bool(self.prefixes) and not self.prefixes.isdisjoint(parents_of(name))
+
+    @cached_property
+    def scanned_paths(self) -> frozenset[str]:
+        """The paths that a scanner can serve. Those that start with ``$`` may lie outside of a record's value."""
+        return frozenset(path for path in self.paths if not path.startswith("$"))
+
+    @cached_property
+    def listed(self) -> list[str]:
+        """The `scanned_paths`, then the other names and all that lead to one. An index is an id of a name table."""
+        named = self.names | self.scanned_paths
+        return [*self.scanned_paths, *named.union(*map(parents_of, named)) - self.scanned_paths]
+
+    @cached_property
+    def table(self) -> NameTable:
+        """The table of exactly the `listed` names."""
+        return seeded_table(self.listed, 0)
+
+    @cached_property
+    def buffer_pools(self) -> dict[Hashable, list[Any]]:
+        """The idle scan buffers that were set up for this projection, by their other settings."""
+        return {}
+
+
+EVERYTHING = Projection(prefixes=frozenset([""]))

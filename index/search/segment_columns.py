@@ -1,0 +1,106 @@
+"""One column of several segments, which a single kernel call can read.
+
+A kernel cannot take a list of arrays. It gets a table of their addresses instead, and the object that owns the table
+keeps the arrays alive.
+"""
+
+from __future__ import annotations
+
+import ctypes
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+from numba import config, from_dtype, types
+from numba.core import cgutils
+from numba.extending import intrinsic
+
+from tocsin.index.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.columns.terms import Int32s
+from tocsin.index.jit.kernel import inlined, kernel
+
+_DATA, _BYTES, _OFFSETS, _ROWS, _OFFSET_BYTES = range(5)
+
+
+class SegmentColumns:
+    """The same column of each segment of a snapshot.
+
+    Attributes
+    ----------
+    table
+        int64 [segments, 5], for `find_row`.
+    """
+
+    def __init__(self, columns: Sequence[ByteRows]) -> None:
+        self._arrays = [(np.ascontiguousarray(one.data), np.ascontiguousarray(one.offsets)) for one in columns]
+        rows = [(data.ctypes.data, len(data), at.ctypes.data, len(at) - 1, at.itemsize) for data, at in self._arrays]
+        self.table: Int64s = np.array(rows, np.int64).reshape(-1, 5)
+
+    def offsets(self, segment: Int32s, ordinal: Int32s) -> Int64s:
+        """Return the offsets that `take` would give."""
+        offsets = np.empty(len(segment) + 1, np.int64)
+        _fill_offsets(self.table, segment, ordinal, offsets)
+        return offsets
+
+    def take(self, segment: Int32s, ordinal: Int32s) -> ByteRows:
+        """Copy the row of each ordinal in its segment."""
+        offsets = self.offsets(segment, ordinal)
+        data = np.empty(offsets[-1], np.uint8)
+        _fill_data(self.table, segment, ordinal, data)
+        return ByteRows(data, offsets)
+
+
+def _viewer(kind: type[Any]) -> Any:
+    """Return a function that takes an address and a length, and gives the array of this dtype there."""
+    dtype = np.dtype(kind)
+    if config.DISABLE_JIT:  # type: ignore[attr-defined]
+        return lambda span: np.frombuffer(  # type: ignore[call-overload]
+            (ctypes.c_char * int(span[1] * dtype.itemsize)).from_address(int(span[0])), dtype
+        )
+    array_type = types.Array(from_dtype(dtype), 1, "C", readonly=True)
+
+    @intrinsic
+    def view(_typing, span):  # type: ignore[no-untyped-def]
+        def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+            address, size = cgutils.unpack_tuple(builder, arguments[0])
+            array, step = context.make_array(array_type)(context, builder), size.type(dtype.itemsize)
+            data = builder.inttoptr(address, array.data.type)
+            context.populate_array(array, data=data, shape=[size], strides=[step], itemsize=step, meminfo=None)
+            return array._getvalue()
+
+        return array_type(types.UniTuple(types.int64, 2)), generate
+
+    return view
+
+
+view_bytes, _view_narrow, _view_wide = map(_viewer, (np.uint8, np.uint32, np.int64))
+
+
+@inlined
+def find_row(table, segment, ordinal):  # type: ignore[no-untyped-def]
+    """Return the address and the length of a row, for `view_bytes`. A kernel cannot return the array itself."""
+    offsets = table[segment, _OFFSETS], table[segment, _ROWS] + 1
+    if table[segment, _OFFSET_BYTES] == 4:
+        start, stop = np.int64(_view_narrow(offsets)[ordinal]), np.int64(_view_narrow(offsets)[ordinal + 1])
+    else:
+        start, stop = _view_wide(offsets)[ordinal], _view_wide(offsets)[ordinal + 1]
+    size = table[segment, _BYTES]  # the offsets of a large file are not verified when it is opened
+    start = min(max(start, 0), size)  # type: ignore[arg-type]
+    return table[segment, _DATA] + start, min(max(stop, start), size) - start
+
+
+@kernel
+def _fill_offsets(table, segment, ordinal, offsets):  # type: ignore[no-untyped-def]
+    offsets[0] = 0
+    for i in range(len(segment)):
+        offsets[i + 1] = offsets[i] + find_row(table, segment[i], ordinal[i])[1]
+
+
+@kernel
+def _fill_data(table, segment, ordinal, data):  # type: ignore[no-untyped-def]
+    n = 0
+    for i in range(len(segment)):
+        row = view_bytes(find_row(table, segment[i], ordinal[i]))
+        for k in range(len(row)):
+            data[n + k] = row[k]
+        n += len(row)

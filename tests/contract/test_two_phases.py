@@ -1,0 +1,156 @@
+"""Expensive predicates are evaluated only for candidates, from one decoding, and give the oracle's answers."""
+
+import json
+import random
+
+import numpy as np
+import pytest
+
+from tests.contract.support import agree, numbered
+from tests.fuzz.draw_records import RecordDraw
+from tests.support.planning import planned
+from tocsin import Matcher
+from tocsin.index.api import event_decoder
+from tocsin.index.api.event_decoder import EventDecoder
+from tocsin.index.block.chunks.translated_block import HITS, PENDING, REQUESTS
+from tocsin.index.block.engine import BlockEngine
+from tocsin.index.block.translation import guards
+from tocsin.index.decoding import block_builder
+from tocsin.index.events.event_block import NO_TIME, EventBlock
+from tocsin.index.reference import oracle
+from tocsin.schemas.codecs.json_event import decode_event
+from tocsin.schemas.expression import And, Not, Or
+from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.limits import DEFAULT_LIMITS
+from tocsin.schemas.records import Subscription
+
+RECORD = {"t": "one two", "n": 7, "m": 7, "items": [{"x": 1, "y": 2}], "p": [13.4, 52.5]}
+EXPENSIVE = (
+    *("t contains 'two'", "t matches '[a-z ]+'", "t has 'two'", "n % 2 = 1", "substring(t, 5) = 'two'", "* = 7"),
+    *("any items where (x = 1 and y = 2)", "p within 1 km of (52.5, 13.4)", "n = field(m)", "items.* = 2"),
+    "at least 2 of (n = 7, m = 7, a = 1, b = 1, c = 1, d = 1, e = 1)",
+)
+CHEAP = (
+    *("k = 'a3'", "k in ('a3', 'b', 'c', 'd', 'e', 'f')", "i between 3 and 3.5", "upper_k = 'A3' and i >= 0"),
+    *("lower(upper_k) = 'a3'", "k ends with '3'", "(k = 'a3' or i = 99)", "not i < 3 and not i > 3", "third exists"),
+)
+
+
+def scanned(matcher, records):
+    texts = [json.dumps(record).encode() for record in records]
+    return EventDecoder(matcher.projection, DEFAULT_LIMITS).decode_many(texts, np.full(len(texts), NO_TIME), 0)[1]
+
+
+def opened(*filters):
+    return BlockEngine().open(BlockEngine().build(numbered(map(parse_filter, filters))))
+
+
+@pytest.mark.parametrize("expensive", EXPENSIVE)
+def test_only_events_that_satisfy_the_cheap_part_are_evaluated(expensive):
+    records = [RECORD | {"k": f"a{i}", "upper_k": f"A{i}", "i": i, "t": "x" * i + "one two"[i % 4 :]} for i in range(8)]
+    records[3] |= {"third": 1, "t": RECORD["t"]}
+    for cheap in CHEAP:
+        matcher = opened(f"{cheap} and {expensive}")
+        block = scanned(matcher, records)
+        translated = planned(matcher, block)[0]
+        assert translated.request_event[: translated.size[REQUESTS]].tolist() in ([], [3]), cheap
+        assert translated.size[REQUESTS] + max(translated.size[HITS], translated.size[PENDING]) == 1, cheap
+        assert matcher.match(block).event.tolist() == [3], cheap
+
+
+def test_an_evaluator_is_not_called_for_events_without_its_attribute():
+    matcher = opened(*(f"a{i} % 2 = 1" for i in range(50)))
+    translated = planned(matcher, scanned(matcher, [{"b": 1}, {"a7": 1}]))[0]
+    assert translated.request_event[: translated.size[REQUESTS]].tolist() == [1]
+
+
+def test_all_fields_are_decoded_at_once_only_if_every_event_needs_them():
+    assert opened("* = 1").projection.is_complete
+    assert "other" not in opened("a = 1 and * = 1").projection
+
+
+@pytest.mark.parametrize(
+    ("text", "record"),
+    [
+        ("a.b is explicit null", {"a": [{"b": 1}, {"b": [None]}]}),
+        ("a is object and not b is object", {"a": {}, "b": [1], "c.d": 1}),
+        (
+            "any a where (x = 1 and any b where (@ > 1 and @ < 3) and c is explicit null)",
+            {"a": {"x": 1, "b": [2], "c": None}},
+        ),
+        (
+            "any a where (x = 0.1234567890123456789012 and lower(y) has 'z')",
+            {"a": [5, {"x": 0.1234567890123456789012, "y": "Z"}]},
+        ),
+        *(
+            ("p within 1 km of (1, 2)", {"p": point})
+            for point in (
+                [2, 1],
+                [2, 1, 9],
+                {"lon": 2, "lat": 1.0, "name": "x"},
+                "1,2",
+                {"type": "Point", "coordinates": [2, 1]},
+            )
+        ),
+        ("k = 1 and * = 'x'", {"k": 1, "deep": {"er": "x"}}),
+    ],
+)
+def test_a_record_is_not_parsed_in_python(text, record, monkeypatch):
+    matcher = Matcher()
+    matcher.add("s", text)
+    assert len(matcher._snapshot().segments) == 1
+    monkeypatch.setattr(block_builder, "parse_document", None)
+    monkeypatch.setattr(event_decoder, "decode_event", None)
+    assert list(map(len, matcher.match_many([{}, record, {"k": 2}]))) == [0, 1, 0]
+
+
+@pytest.mark.parametrize("max_guards", [1, guards.MAX_GUARDS])
+@pytest.mark.parametrize("seed", range(4))
+def test_guarded_subscriptions_give_the_oracles_scores(seed, max_guards, monkeypatch):
+    """Each index is small, so that no other subscription makes up for a guard that is too strict."""
+    monkeypatch.setattr(guards, "MAX_GUARDS", max_guards)
+    draw, rng = RecordDraw(seed), random.Random(seed)
+    records = [draw._event().document() | {"g": rng.randrange(3), "h": rng.sample(range(4), 2)} for _ in range(30)]
+    events = [decode_event(json.dumps(record).encode()) for record in records]
+    cheap = list(map(parse_filter, ("g = 1", "g != 0", "h in (0, 3)", "h > 1", "g = 0 or h = 2", "h within (0, 1, 2)")))
+    scoring = list(map(parse_filter, ("g % 2 = 1", "h + 1 in (1 ^2, 4)", "h % 3 = 0", "* = 2")))
+    cheap.append(Or((cheap[1], scoring[1])))
+    shapes = (
+        lambda a, b, x, y: And((a, x)),
+        lambda a, b, x, y: And((a, b, Not(x))),
+        lambda a, b, x, y: And((a, Or((b, x, y)))),
+        lambda a, b, x, y: And((a, Or((And((b, x)), y)))),
+        lambda a, b, x, y: Or((And((a, x)), And((b, y)))),
+    )
+    matches = 0
+    for _ in range(25):
+        trees = [rng.choice(shapes)(*rng.sample(cheap, 2), draw._leaf(), draw._leaf()) for _ in range(2)]
+        population = [Subscription(f"{i}", tree) for i, tree in enumerate(trees)]
+        population.append(Subscription("2", And((cheap[0], *rng.sample(scoring, 2))), mode="threshold", threshold=0.6))
+        matcher = BlockEngine().open(BlockEngine().build(population))
+        wanted = [
+            (e, *match) for e, event in enumerate(events) for match in oracle.best_matches(population, event, None)
+        ]
+        for block in (scanned(matcher, records), EventBlock.from_events(events)):
+            found = matcher.match(block)
+            assert (
+                list(zip(found.event.tolist(), map(str, found.subscription), found.score.tolist(), strict=True))
+                == wanted
+            )
+        matches += len(wanted)
+    assert matches > 100
+
+
+def test_equal_variants_of_several_values_keep_the_largest_weight():
+    event = decode_event(b'{"a": ["X", "y", "x"], "b": 1, "$weights": {"a": {"X": 2, "x": 3}}}')
+    agree(
+        BlockEngine(),
+        numbered(map(parse_filter, ("lower(a) in ('x', 'y') and b = 1", "a ends with 'x' ignore case"))),
+        [event],
+    )
+
+
+def test_a_long_substring_is_confirmed():
+    long = "ab" * 200
+    events = [decode_event(json.dumps({"t": text}).encode()) for text in (long + "c", long + "d", long)]
+    agree(BlockEngine(), numbered(parse_filter(f"t contains '{long}{end}'") for end in ("c", "d", "")), events)
