@@ -86,6 +86,8 @@ class Figure:
         The sizes and workload statistics of this run.
     panel
         An optional second plot.
+    variant
+        Names an experiment of ours that stands beside the paper's figure with this number.
     """
 
     paper: str
@@ -101,11 +103,12 @@ class Figure:
     setting: dict[str, Any] = field(default_factory=dict)
     panel: Panel | None = None
     kind: str = "figure"
+    variant: str = ""
 
     @property
     def name(self) -> str:
         """The stem of the figure's file names."""
-        return f"{self.paper}_{self.kind}_{self.number:02d}"
+        return f"{self.paper}_{self.kind}_{self.number:02d}" + (f"_{self.variant}" if self.variant else "")
 
 
 def finish(figure: Figure) -> None:

@@ -41,6 +41,7 @@ def write_report() -> None:
 def _figure(figure: dict[str, Any]) -> list[str]:
     kind = figure.get("kind", "figure")
     name = f"{figure['paper']}_{kind}_{figure['number']:02d}"
+    name += f"_{variant}" if (variant := figure.get("variant")) else ""
     claims = [f"* {Claim(**claim).sentence()}" for claim in figure["claims"]]
     setting = [f"* {key}: {_spelled(value)}" for key, value in figure["setting"].items() if value]
     title = f"### {kind.capitalize()} {figure['number']}: {figure['title']}"

@@ -179,7 +179,7 @@ def test_a_panel_is_drawn_beside_a_figure(tmp_path: Path, monkeypatch: pytest.Mo
 
 
 def test_every_figure_of_both_papers_has_its_command() -> None:
-    assert [*papers.PAPERS["whang2009"]] == [14, 15, 16, 17, 18, 19]
+    assert [*papers.PAPERS["whang2009"]] == [14, "14-skewed", 15, 16, 17, 18, 19]
     assert [*papers.PAPERS["fontoura2010"]] == [7, 8, 9, 10, 11, 12, 13, 14]
     with pytest.raises(SystemExit, match=r"unknown figure whang2009.1; the figures are whang2009.14, "):
         papers.main(["whang2009.1"])

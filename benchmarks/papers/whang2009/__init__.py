@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from benchmarks.papers.figure import Figure
-from benchmarks.papers.whang2009 import cnf, dnf, ranking
+from benchmarks.papers.whang2009 import cnf, dnf, ranking, skew
 
-FIGURES: dict[int, Callable[[], Figure]] = {
+FIGURES: dict[int | str, Callable[[], Figure]] = {
     14: dnf.figure_14,
+    "14-skewed": skew.figure_14_skewed,
     15: dnf.figure_15,
     16: dnf.figure_16,
     17: dnf.figure_17,

@@ -14,6 +14,7 @@ import numpy as np
 
 from tocsin.index.classic.common.counters import ENTRIES, READ
 from tocsin.index.classic.common.keys import EventKeys
+from tocsin.index.classic.kindex.pivots import NO_PIVOT, find_pivot, merge_lists
 from tocsin.index.classic.kindex.postings import NO_SLOT, Postings
 from tocsin.index.columns.lower_bound import lower_bound
 from tocsin.index.columns.slices import starts_of
@@ -171,17 +172,21 @@ def count_true_literals(n, slot, cursors):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def find_satisfied(event, view, postings, cursors, counts, out):  # type: ignore[no-untyped-def]
+def find_satisfied(event, view, postings, cursors, merged, counts, out):  # type: ignore[no-untyped-def]
     """Write the event's satisfied conjunctions to ``out`` (int32 [conjunctions]) and return their number."""
     gather_lists(view.start[event], view.start[event + 1], view.key, postings, cursors)
     found = 0
     for size in range(len(cursors.bucket) - 3, -1, -1):
         low, high = cursors.bucket[size], cursors.bucket[size + 1]
         wanted = max(size, 1)
-        n = open_lists(low, high, postings, cursors, counts) if high - low >= wanted else 0
-        # The lists are sorted by id, so an id below the pivot occurs in fewer than `wanted` lists.
+        if high - low < wanted:
+            continue
+        merge_lists(low, high, cursors.list, merged)
+        n = open_lists(low, high, postings, cursors, counts)
         while n >= wanted:
-            pivot = cursors.current[wanted - 1] >> 1
+            pivot = find_pivot(n, wanted, cursors.current, cursors.which, merged)
+            if pivot == NO_PIVOT:
+                break
             if cursors.current[0] >> 1 != pivot:
                 n = skip(n, pivot, postings.entry, cursors, counts)
                 continue

@@ -36,6 +36,7 @@ from tocsin.index.classic.common.literals import LiteralReader
 from tocsin.index.classic.common.ordinals import Owners, offer_owners
 from tocsin.index.classic.common.ranges import Method
 from tocsin.index.classic.kindex.cursors import Cursors, gather_lists, open_lists, skip
+from tocsin.index.classic.kindex.pivots import NO_PIVOT, ListCapacities, MergedLists, find_pivot, merge_lists
 from tocsin.index.classic.kindex.postings import NO_SLOT, Postings, post_expressions
 from tocsin.index.classic.kindex.pruning import bound_lists, falls_short, required_score
 from tocsin.index.columns.slices import starts_of
@@ -151,6 +152,7 @@ class KIndexCnfMatcher(EventMatcher):
         self._postings = load_group(Postings, parts)
         self._owners = load_group(Owners, parts)
         self._disjunctions = load_group(Disjunctions, parts)
+        self._capacities = ListCapacities.of(self._postings, parts, self._disjunctions.literal_start)
         self._most_points = int(parts["most_points"][0])
         self._slots = int(np.diff(self._disjunctions.literal_start).max(initial=0))
         most = int(np.diff(self._disjunctions.disjunction_start).max(initial=0))
@@ -160,6 +162,7 @@ class KIndexCnfMatcher(EventMatcher):
     def prepared(self, block: EventBlock, view: EventKeys) -> BoundKernel:
         """See `tocsin.index.classic.common.event_matcher.EventMatcher.prepared`."""
         cursors = Cursors.of(self._postings, view, self._slots)
+        merged = MergedLists.of(self._capacities, len(cursors.list))
         return lambda first: _match(
             first,
             block.top,
@@ -170,6 +173,7 @@ class KIndexCnfMatcher(EventMatcher):
             self._most_points,
             self._prune,
             cursors,
+            merged,
             self._memory,
             self.answers,
             self.counts,
@@ -177,7 +181,7 @@ class KIndexCnfMatcher(EventMatcher):
 
 
 @kernel
-def _match(event, top, view, postings, disjunctions, owners, points, prune, cursors, memory, answers, counts):  # type: ignore[no-untyped-def]
+def _match(event, top, view, postings, disjunctions, owners, points, prune, cursors, merged, memory, answers, counts):  # type: ignore[no-untyped-def]
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     while event < len(top) and collector.has_room(answers):
         collector.begin_event(answers, top[event])
@@ -190,7 +194,18 @@ def _match(event, top, view, postings, disjunctions, owners, points, prune, curs
             if bounded:
                 bound_lists(low, high, view.weight, postings, cursors)
             _match_size(
-                size, view.weight, postings, disjunctions, owners, points, bounded, cursors, memory, answers, counts
+                size,
+                view.weight,
+                postings,
+                disjunctions,
+                owners,
+                points,
+                bounded,
+                cursors,
+                merged,
+                memory,
+                answers,
+                counts,
             )
         collector.finish_event(answers, event)
         event += 1
@@ -198,12 +213,17 @@ def _match(event, top, view, postings, disjunctions, owners, points, prune, curs
 
 
 @kernel
-def _match_size(size, event_weight, postings, disjunctions, owners, points, bounded, cursors, memory, answers, counts):  # type: ignore[no-untyped-def]
+def _match_size(  # type: ignore[no-untyped-def]
+    size, event_weight, postings, disjunctions, owners, points, bounded, cursors, merged, memory, answers, counts
+):
     """Offer the satisfied expressions of one size. ``points`` is the highest priority in the segment."""
     wanted = max(size, 1)
+    merge_lists(cursors.bucket[size], cursors.bucket[size + 1], cursors.list, merged)
     n = open_lists(cursors.bucket[size], cursors.bucket[size + 1], postings, cursors, counts)
     while n >= wanted:
-        pivot = cursors.current[wanted - 1] >> 1
+        pivot = find_pivot(n, wanted, cursors.current, cursors.which, merged)
+        if pivot == NO_PIVOT:
+            break
         least = collector.threshold(answers) if bounded else NO_THRESHOLD
         if least > NO_THRESHOLD and falls_short(n, pivot, required_score(least, points), cursors):
             counts[SKIPPED_BY_LIST] += 1

@@ -2,8 +2,9 @@
 
 Method: Whang et al., "Indexing Boolean Expressions" (PVLDB 2009), section 3 (algorithm 1) and section 5. Posting lists
 are partitioned by conjunction size K and traversed from the largest size down. Within a size, the cursors skip to the
-next conjunction that occurs in at least K lists. For top-k events, list pruning skips a conjunction when the bounds of
-its lists sum to less than the threshold, and size pruning skips a whole partition in the same way.
+next conjunction that occurs in at least K lists, where the lists of one attribute count as one (`pivots.py`). For top-k
+events, list pruning skips a conjunction when the bounds of its lists sum to less than the threshold, and size pruning
+skips a whole partition in the same way.
 
 Complexity: O(|S| · |C| · P) per event, for |S| event keys and |C| conjunctions of P literals. The paper achieves
 log |S| with a heap. This engine uses insertion sort, because an advanced list usually moves only a few places. Memory:
@@ -34,6 +35,7 @@ from tocsin.index.classic.common.keys import EventKeys, KeyTable
 from tocsin.index.classic.common.ordinals import Owners, offer_owners
 from tocsin.index.classic.common.ranges import Method
 from tocsin.index.classic.kindex.cursors import Cursors, count_true_literals, gather_lists, open_lists, skip
+from tocsin.index.classic.kindex.pivots import NO_PIVOT, ListCapacities, MergedLists, find_pivot, merge_lists
 from tocsin.index.classic.kindex.postings import Postings, build_postings
 from tocsin.index.classic.kindex.pruning import bound_lists, falls_short, required_score, size_upper_bound
 from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group, read_only
@@ -87,6 +89,7 @@ class KIndexDnfMatcher(EventMatcher):
     def __init__(self, parts: Parts, prune: bool) -> None:
         super().__init__(parts)
         self._postings = load_group(Postings, parts)
+        self._capacities = ListCapacities.of(self._postings, parts)
         self._owners = load_group(Owners, parts)
         self._size_points = read_only(parts, "size_points")
         self._attribute = read_only(parts, "key_attribute")
@@ -95,6 +98,7 @@ class KIndexDnfMatcher(EventMatcher):
     def prepared(self, block: EventBlock, view: EventKeys) -> BoundKernel:
         """See `tocsin.index.classic.common.event_matcher.EventMatcher.prepared`."""
         cursors = Cursors.of(self._postings, view)
+        merged = MergedLists.of(self._capacities, len(cursors.list))
         sums = np.zeros(len(cursors.bucket), np.int64)
         return lambda first: _match(
             first,
@@ -106,6 +110,7 @@ class KIndexDnfMatcher(EventMatcher):
             self._size_points,
             self._prune,
             cursors,
+            merged,
             sums,
             self.answers,
             self.counts,
@@ -113,7 +118,7 @@ class KIndexDnfMatcher(EventMatcher):
 
 
 @kernel
-def _match(event, top, view, attribute, postings, owners, size_points, prune, cursors, sums, answers, counts):  # type: ignore[no-untyped-def]
+def _match(event, top, view, attribute, postings, owners, size_points, prune, cursors, merged, sums, answers, counts):  # type: ignore[no-untyped-def]
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     while event < len(top) and collector.has_room(answers):
         collector.begin_event(answers, top[event])
@@ -129,22 +134,26 @@ def _match(event, top, view, attribute, postings, owners, size_points, prune, cu
                 if enough > NO_THRESHOLD and size_upper_bound(size, view, attribute, cursors, sums) < enough:
                     counts[SKIPPED_SIZES] += 1
                     continue
-            _match_size(size, view.weight, postings, owners, size_points[size], bounded, cursors, answers, counts)
+            points = size_points[size]
+            _match_size(size, view.weight, postings, owners, points, bounded, cursors, merged, answers, counts)
         collector.finish_event(answers, event)
         event += 1
     return event
 
 
 @kernel
-def _match_size(size, event_weight, postings, owners, points, bounded, cursors, answers, counts):  # type: ignore[no-untyped-def]
+def _match_size(size, event_weight, postings, owners, points, bounded, cursors, merged, answers, counts):  # type: ignore[no-untyped-def]
     """Offer the satisfied conjunctions of one size: `tocsin.index.classic.kindex.cursors.find_satisfied` plus pruning.
 
     ``points`` is the highest priority among their owners.
     """
     wanted = max(size, 1)
+    merge_lists(cursors.bucket[size], cursors.bucket[size + 1], cursors.list, merged)
     n = open_lists(cursors.bucket[size], cursors.bucket[size + 1], postings, cursors, counts)
     while n >= wanted:
-        pivot = cursors.current[wanted - 1] >> 1
+        pivot = find_pivot(n, wanted, cursors.current, cursors.which, merged)
+        if pivot == NO_PIVOT:
+            break
         least = collector.threshold(answers) if bounded else NO_THRESHOLD
         if least > NO_THRESHOLD and falls_short(n, pivot, required_score(least, points), cursors):
             counts[SKIPPED_BY_LIST] += 1

@@ -15,6 +15,7 @@ from tocsin.index.classic.common.counters import CANDIDATES
 from tocsin.index.classic.common.keys import EventKeys
 from tocsin.index.classic.common.literals import WeightedLiteral
 from tocsin.index.classic.kindex.cursors import Cursors, find_satisfied
+from tocsin.index.classic.kindex.pivots import ListCapacities, MergedLists
 from tocsin.index.classic.kindex.postings import Postings, build_postings
 from tocsin.index.classic.trees.tree_engine import SegmentTrees
 from tocsin.index.classic.trees.tree_layout import PlaceArrays
@@ -62,9 +63,10 @@ class IndexedTreeMatcher(TreeMatcher):
     def __init__(self, parts: Parts) -> None:
         super().__init__(parts)
         self._postings = load_group(Postings, self.parts)
+        self._capacities = ListCapacities.of(self._postings, self.parts)
         self._places = load_group(PlaceArrays, self.parts)
         self._view: EventKeys | None = None
-        self._cursors: Cursors | None = None
+        self._scratch: tuple[Cursors, MergedLists] | None = None
         self._conjunctions: Int32s = np.empty(len(self.parts["size"]), np.int32)
         self._annotations: Int32s = np.empty(len(self._places.place), np.int32)
 
@@ -75,9 +77,10 @@ class IndexedTreeMatcher(TreeMatcher):
 
     def true_conjunctions(self, view: EventKeys, event: int) -> Int32s:
         """Return the conjunctions that are true for the event."""
-        if self._view is not view or self._cursors is None:
-            self._view, self._cursors = view, Cursors.of(self._postings, view)
-        n = find_satisfied(event, view, self._postings, self._cursors, self.counts, self._conjunctions)
+        if self._view is not view or self._scratch is None:
+            cursors = Cursors.of(self._postings, view)
+            self._view, self._scratch = view, (cursors, MergedLists.of(self._capacities, len(cursors.list)))
+        n = find_satisfied(event, view, self._postings, *self._scratch, self.counts, self._conjunctions)
         return self._conjunctions[:n]
 
     def true_annotations(self, conjunctions: Int32s) -> Int32s:
