@@ -89,7 +89,9 @@ def to_subscription(
     mode = _mode(members)
     source = _condition_field(members, expression)
     warnings: list[str] = []
-    if source in ("event_pattern", "bool_query"):
+    if source == "event_pattern" and mode == "all" and (cached := _import_cached(members, limits)) is not None:
+        expression, magnitude = cached
+    elif source in ("event_pattern", "bool_query"):
         expression, warnings = _import(members, limits)
     elif members.filter is not None:
         expression = _parse(members.filter, limits)
@@ -166,6 +168,13 @@ def _condition_field(members: SubscriptionFields, expression: Expression | None)
                 f"$.{option}",
             )
     return given[0]
+
+
+def _import_cached(members: SubscriptionFields, limits: Limits) -> tuple[Expression, float] | None:
+    """Return an event pattern's validated tree and the sum of its weight magnitudes, or None if `_import` must."""
+    from tocsin.schemas.imports.pattern_cache import convert_cached
+
+    return convert_cached(members.event_pattern, members.dialect, limits)
 
 
 def _import(members: SubscriptionFields, limits: Limits) -> tuple[Expression, list[str]]:

@@ -44,7 +44,7 @@ def from_event_pattern(pattern: Any, dialect: Dialect = "eventbridge") -> Expres
 
 def convert_pattern(pattern: Any, dialect: Dialect, path: str) -> Expression:
     """Convert the pattern at ``path`` like `from_event_pattern`, but leave the validation of the tree to the caller."""
-    return TreeBuilder(dialect, path).build(_parts(pattern, (), dialect, path, 0))
+    return TreeBuilder(dialect, path).build(read_parts(pattern, (), dialect, path, 0))
 
 
 def expect_dialect(found: Any, path: str) -> Dialect:
@@ -55,7 +55,7 @@ def expect_dialect(found: Any, path: str) -> Dialect:
     raise unsupported_error(f"unknown dialect {describe_value(found)}; expected one of: {', '.join(DIALECTS)}", path)
 
 
-def _parts(pattern: Any, parents: tuple[str, ...], dialect: Dialect, path: str, depth: int) -> list[Part]:
+def read_parts(pattern: Any, parents: tuple[str, ...], dialect: Dialect, path: str, depth: int) -> list[Part]:
     """Return the conditions and choices of a pattern in their written order, with nested objects flattened."""
     depth = next_depth(depth, path)
     if pattern == {}:
@@ -68,7 +68,7 @@ def _parts(pattern: Any, parents: tuple[str, ...], dialect: Dialect, path: str, 
         if found == []:
             raise unsupported_error("the list is empty; list at least one value, or remove the field", place)
         if name == "$or" and isinstance(found, list):
-            branches = [_parts(branch, parents, dialect, f"{place}[{i}]", depth) for i, branch in enumerate(found)]
+            branches = [read_parts(branch, parents, dialect, f"{place}[{i}]", depth) for i, branch in enumerate(found)]
             parts.extend([Choice.of(branches)] if len(branches) > 1 else branches[0])
         elif name in _OPERATOR_NAMES and not parents:
             raise unsupported_error(
@@ -78,7 +78,7 @@ def _parts(pattern: Any, parents: tuple[str, ...], dialect: Dialect, path: str, 
             convert_alternatives(name, found, place, dialect)  # also rejects mistakes in a list that is overridden
             parts.append(Condition(steps, found, place))
         elif isinstance(found, dict):
-            parts.extend(_parts(found, steps, dialect, place, depth))
+            parts.extend(read_parts(found, steps, dialect, place, depth))
         else:
             raise unsupported_error(
                 f"the values of an attribute must be in a list, but found {describe_value(found)}", place

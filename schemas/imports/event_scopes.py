@@ -58,12 +58,12 @@ Part = Condition | Choice
 
 
 class TreeBuilder:
-    """Builds the tree of one pattern. ``path`` is the path of the pattern, for errors."""
+    """Builds the tree of the pattern at ``path``. ``repeated`` counts the characters for `MAX_REPEATED`."""
 
     def __init__(self, dialect: Dialect, path: str) -> None:
         self._dialect = dialect
         self._path = path
-        self._repeated = 0
+        self.repeated = 0
 
     def build(self, parts: list[Part], level: int = 0, depth: int = 0) -> Expression:
         """Return the conjunction of the parts, inside the element selected by the first ``level`` name steps."""
@@ -108,8 +108,8 @@ class TreeBuilder:
     ) -> Expression:
         """Return the disjunction of the branches, each with a copy of the parts around them."""
         size = sum(len(repr((one.steps, one.alternatives))) for one in _conditions(before + after))
-        self._repeated += size * (len(branches) - 1)
-        if self._repeated > MAX_REPEATED:
+        self.repeated += size * (len(branches) - 1)
+        if self.repeated > MAX_REPEATED:
             raise ValidationError(
                 "expression.too_many_leaves",
                 "the pattern has too many combinations of $or branches that refer to the same objects; split it into "
@@ -136,6 +136,8 @@ def _shared_parents(conditions: list[Condition]) -> int:
 
 def _independent_groups(parts: list[Part], level: int) -> list[list[Part]]:
     """Group the parts so that no two groups refer to the same field of the object at ``level``."""
+    if len(parts) == 1:
+        return [parts]
     names = [{one.steps[level] for one in part.conditions} for part in parts]
     uses = Counter(name for used in names for name in used)
     linked = {name for used in names if len(used) > 1 and any(uses[name] > 1 for name in used) for name in used}

@@ -16,7 +16,7 @@ from tocsin.schemas.validation.output_topic import check_topic_name
 from tocsin.schemas.validation.paths import ROOT, WHERE, Trail, format_path
 from tocsin.schemas.values import WEIGHT_SUM_LIMIT
 
-__all__ = ["DEFAULT_LIMITS", "Limits", "check_expression", "check_subscription"]
+__all__ = ["DEFAULT_LIMITS", "Limits", "check_expression", "check_subscription", "measure_expression"]
 
 MAX_NESTED_PREDICATES = 8
 """The maximum nesting depth of ``element`` and ``at_least``."""
@@ -49,10 +49,11 @@ def check_subscription(
     ValidationError
         For the first violation found.
     """
-    total = _check_tree(subscription.expression, limits, path, subscription.mode) if magnitude is None else magnitude
+    if magnitude is None:
+        _, magnitude = _check_tree(subscription.expression, limits, path, subscription.mode)
     check_mode(subscription, path)
     check_weight(subscription.priority, "$.priority")
-    total += abs(subscription.priority)
+    total = magnitude + abs(subscription.priority)
     if total > WEIGHT_SUM_LIMIT:
         raise ValidationError(
             "weights.sum",
@@ -102,9 +103,14 @@ def check_expression(expression: Expression, limits: Limits = DEFAULT_LIMITS, pa
     _check_tree(expression, limits, path, None)
 
 
-def _check_tree(expression: Expression, limits: Limits, path: str, mode: Mode | None) -> float:
-    """Validate a tree and return the sum of its weight magnitudes; an omitted weight counts as 1."""
-    total = 0.0
+def measure_expression(expression: Expression, limits: Limits) -> tuple[int, float]:
+    """Validate a tree for mode ``all``; return the number of its leaves and the sum of its weight magnitudes."""
+    return _check_tree(expression, limits, "$", "all")
+
+
+def _check_tree(expression: Expression, limits: Limits, path: str, mode: Mode | None) -> tuple[int, float]:
+    """Validate a tree; return its number of leaves and the sum of its weight magnitudes, 1 for an omitted weight."""
+    count, total = 0, 0.0
     meter = CostMeter.for_limits(limits)
     for count, (node, trail, is_inner) in enumerate(_leaves(expression, limits, path), 1):
         if count > limits.leaves:
@@ -122,7 +128,7 @@ def _check_tree(expression: Expression, limits: Limits, path: str, mode: Mode | 
                 meter.add(node)
         except ValidationError as error:
             raise ValidationError(error.code, error.message, format_path(trail, path) + error.path) from None
-    return total
+    return count, total
 
 
 def _check_no_weight(leaf: Leaf) -> None:

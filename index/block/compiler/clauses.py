@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tocsin.index.block.compiler.conjuncts import ConjunctReader
 from tocsin.index.block.compiler.fast_path import FastPathReader
 from tocsin.index.block.compiler.leaves import Leaves
 from tocsin.index.block.compiler.mode_scores import ModeScore, mode_score_of
@@ -63,6 +64,7 @@ class ClauseReader:
         self.vocabulary = Vocabulary()
         self.leaves = Leaves()
         self._fast_path = FastPathReader(self._test)
+        self._independent = ConjunctReader(self._conjuncts)
 
     def read(self, subscriptions: Sequence[Subscription]) -> Clauses:
         """Return the clauses of all subscriptions. A subscription's ordinal is its index."""
@@ -98,8 +100,11 @@ class ClauseReader:
 
     def clauses(self, subscription: Subscription) -> Iterator[Clause]:
         """Yield a subscription's clauses. A subscription that is never true has none."""
-        expression = match_condition(subscription)
         validity = self._validity(subscription)
+        if subscription.mode == "all" and (nodes := self._independent.read(subscription.expression)) is not None:
+            yield Clause([*nodes, *validity])
+            return
+        expression = match_condition(subscription)
         if expression == FALSE:
             return
         if subscription.mode != "all" or not isinstance(expression, Or):

@@ -152,6 +152,7 @@ class Compiler:
         self._leaves = leaves
         self._conjuncts: dict[Literal, Fragment] = {}
         self._disjuncts: dict[Literal, Fragment] = {}
+        self._branches: dict[int, tuple[Branch, Fragment]] = {}  # by id(), which the branch keeps from being reused
 
     def compile(self, clause: Clause) -> Program:
         """Compile a clause."""
@@ -213,12 +214,15 @@ class Compiler:
         return row << ROW_SHIFT | (LAZY if row >= self._rows.first_in and row not in self._eager else 0)
 
     def _branch(self, root: Branch) -> Fragment:
-        """Compile a subtree bottom-up."""
+        """Compile a subtree bottom-up, once for all the clauses that share it."""
+        if (known := self._branches.get(id(root))) is not None:
+            return known[1]
         done: dict[int, Fragment] = {}
         for branch in postorder(root):
             literal = self.conjunct if branch.conjunction else self._disjunct
             parts = [literal(arg) if isinstance(arg, LiteralNode) else done.pop(id(arg)) for arg in branch.args]
             done[id(branch)] = _and(parts) if branch.conjunction else _or(parts)
+        self._branches[id(root)] = root, done[id(root)]
         return done[id(root)]
 
     def _bound(self, root: Node) -> int:
