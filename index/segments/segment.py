@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, cached_property
 from typing import Any, Literal, NamedTuple
@@ -372,10 +371,12 @@ def _encode_body(s: Subscription) -> bytes:
     Measuring the depth of every tree would cost as much as encoding it. The depth is therefore measured only if the
     encoding is long or overflows the stack.
     """
-    with suppress(RecursionError):
+    try:
         encoded = _encoder.encode(_body(s, s.expression))
         if len(encoded) <= MAX_SHALLOW_BYTES:
             return encoded
+    except RecursionError:
+        pass
     return _encoder.encode(_body(s, to_stored(s.expression)))
 
 

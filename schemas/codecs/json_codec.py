@@ -155,6 +155,8 @@ def check_size(value: bytes, limits: Limits) -> None:
 
 def encode_subscription(subscription: Subscription) -> bytes:
     """Encode a subscription as JSON, with its tree in ``expression``. This is the inverse of `decode_subscription`."""
+    if subscription == Subscription(subscription.id, subscription.expression):  # most set no other field
+        return b'{"expression":%b}' % encode_expression(subscription.expression)
     return _encoder.encode(
         _Encoded(
             expression=msgspec.Raw(encode_expression(subscription.expression)),

@@ -46,7 +46,7 @@ class RecordWriter:
         """Produce the rows that are records, in order, and return the others."""
         others: list[Row] = []
         produce, topic, notification = self._producer.produce, self._notifications, int(Kind.NOTIFICATION)
-        limit, remaining = self._topics.record_bytes[topic], iter(part)
+        limit, remaining, state = self._topics.record_bytes[topic], iter(part), int(Kind.STATE)
         while True:
             kind = None
             for kind, key, value in islice(remaining, ROWS_PER_POLL):
@@ -57,6 +57,8 @@ class RecordWriter:
                     except BufferError:
                         self._producer.poll(0.1)
                         self.send(topic, key, value, [])
+                elif kind == state:
+                    self._write_state(key, value or None)
                 elif not self._write_row(kind, key, value):
                     others.append((kind, key, value))
             if kind is None:
@@ -87,14 +89,18 @@ class RecordWriter:
             self._write_notification(key, value, headers, topic)
         elif kind == Kind.DEAD_LETTER:
             self._write_dead_letter(_letter_decoder.decode(value))
-        elif kind == Kind.STATE:
-            self.send(self._state, key, value or None, [], partition=0)
         elif kind == Kind.ALERT_LOG:
             for piece in split_message(value, self._topics.record_bytes[self._alert_log] - len(key or b"")):
                 self.send(self._alert_log, key, piece, [], partition=0)
         else:
             return False
         return True
+
+    def _write_state(self, key: bytes | None, value: bytes | None) -> None:
+        try:
+            self._producer.produce(self._state, value, key, 0)
+        except BufferError:
+            self.send(self._state, key, value, [], partition=0)
 
     def _write_notification(self, key: bytes | None, value: bytes, headers: Headers, topic: str = "") -> None:
         topic = topic or self._notifications

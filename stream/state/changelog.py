@@ -9,7 +9,7 @@ import msgspec
 
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.state.store import POSITION_KEY, Position
-from tocsin.stream.workers.entries import Entry, encode_entry
+from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.transaction_parts import Row
 
@@ -39,11 +39,19 @@ class Changelog:
 
     def put(self, entries: Iterable[tuple[bytes, Entry]]) -> None:
         """Write entries, without their subscription if it would exceed Kafka's record size."""
-        for id_, entry in entries if self._enabled else ():
-            value = encode_entry(entry)
-            if len(id_) + len(value) > self._output.state_record_bytes:
-                value = encode_entry(msgspec.structs.replace(entry, record=None, seeded=False, omitted=True))
-            self._put_if_it_fits(id_, value)
+        self.put_encoded((id_, encode_entry(entry)) for id_, entry in entries)
+
+    def put_encoded(self, entries: Iterable[tuple[bytes, bytes]]) -> None:
+        """Write entries that are encoded already, like `put`."""
+        if not self._enabled:
+            return
+        kind, limit = int(Kind.STATE), self._output.state_record_bytes
+        for id_, value in entries:
+            if len(id_) + len(value) <= limit:
+                self._append(kind, id_, value)
+            else:
+                omitted = msgspec.structs.replace(decode_entry(value), record=None, seeded=False, omitted=True)
+                self._put_if_it_fits(id_, encode_entry(omitted))
 
     def delete(self, ids: Iterable[bytes]) -> None:
         """Write tombstones for these ids."""

@@ -19,10 +19,13 @@ from tocsin.schemas.records import DeadLetter
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import IDS_AT_ONCE, StateStore
 from tocsin.stream.workers import indexer, spool
-from tocsin.stream.workers.entries import Entry, decode_entry, merge
+from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry, merge
 from tocsin.stream.workers.rows import Kind
+from tocsin.stream.workers.transaction_parts import rows_of
 
 _letter_decoder = msgspec.msgpack.Decoder(DeadLetter)
+
+_CHANGE = int(Kind.CHANGE)  # compared with every row, which is faster without the enum
 
 
 @dataclass
@@ -69,17 +72,17 @@ class Resolver:
     def resolve(self, results: Sequence[pa.RecordBatch]) -> Resolution:
         """Apply the rows of `tocsin.stream.workers.indexer.index_records` to the store and the changelog."""
         for batch in spool.expand(iter(results)):
-            changes: list[tuple[bytes, Entry]] = []
-            for kind, key, value in zip(*(column.to_pylist() for column in batch.columns), strict=True):
-                if kind == Kind.CHANGE:
-                    changes.append((key, decode_entry(value)))
+            changes: list[tuple[bytes, bytes]] = []
+            for kind, key, value in rows_of(batch):
+                if kind == _CHANGE:
+                    changes.append((key or b"", value))
                     continue
                 self._merge(changes)  # they belong to the task of the most recent segment row
                 changes = []
                 if kind == Kind.SEGMENT:
                     self._result.parts.append(indexer.partition_decoder.decode(value))
                 elif kind == Kind.REREAD_DEAD_LETTER:
-                    self._report_if_new(key, value)
+                    self._report_if_new(key or b"", value)
             self._merge(changes)
         return self._decide()
 
@@ -89,16 +92,19 @@ class Resolver:
         if letter.offset > known.read.get(letter.partition, -1):
             self._changelog.put_dead_letter(value)
 
-    def _merge(self, changes: Sequence[tuple[bytes, Entry]]) -> None:
+    def _merge(self, changes: Sequence[tuple[bytes, bytes]]) -> None:
+        """Merge encoded entries. That of a new id, as in an initial load, is stored and written as it came."""
         if not changes:
             return
-        task = self._result.parts[-1].partition
+        task, now = self._result.parts[-1].partition, time.time()
         known, updated = self._store.get([id_ for id_, _ in changes]), []
-        for id_, change in changes:
-            old = known.get(id_)
-            new = change if old is None else merge(old, change)
-            if new != old:
-                updated.append((id_, new))
+        for id_, value in changes:
+            new = change = decode_entry(value)
+            if (old := known.get(id_)) is not None:
+                new = merge(old, change)
+            if old is None or new != old:
+                expiry = now if new.record is None and new.can_expire else None
+                updated.append((id_, value if old is None else encode_entry(new), expiry))
             if old is not None and id_ in self._uncontested:
                 self._contested[id_].copies[self._uncontested.pop(id_)] = old.record
             if change.partition < 0 or change.record != new.record or new.omitted or id_ in self._contested:
@@ -106,8 +112,8 @@ class Resolver:
                 self._contested[id_].read |= change.read
             else:
                 self._uncontested[id_] = task
-        self._store.put(updated, time.time())
-        self._changelog.put(updated)
+        self._store.put_encoded(updated)
+        self._changelog.put_encoded((id_, value) for id_, value, _ in updated)
 
     def _decide(self) -> Resolution:
         result, contested = self._result, list(self._contested)

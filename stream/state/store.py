@@ -133,7 +133,10 @@ class StateStore:
 
     def put(self, entries: Iterable[tuple[bytes, Entry]], now: float) -> None:
         """Insert or replace entries. Those that can expire do so counting from ``now``."""
-        rows = ((id_, encode_entry(entry), now if entry.can_expire else None) for id_, entry in entries)
+        self.put_encoded((id_, encode_entry(entry), now if entry.can_expire else None) for id_, entry in entries)
+
+    def put_encoded(self, rows: Iterable[tuple[bytes, bytes, float | None]]) -> None:
+        """Insert or replace rows of an id, its encoded entry, and the time of its deletion if the entry can expire."""
         self._db.executemany("REPLACE INTO entries VALUES (?, ?, ?)", rows)
 
     def delete(self, ids: Iterable[bytes]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import cast
+from typing import Any, cast
 
 import msgspec
 import pyarrow as pa
@@ -139,9 +139,11 @@ class _Changes:
         for id_, entry in self.entries.items():
             subscription = self.latest.get(id_)
             record = None if subscription is None else encode_subscription(subscription)
-            keys.append(id_.encode())
-            values.append(encode_entry(msgspec.structs.replace(entry, record=record)))
-            size += len(keys[-1]) + len(values[-1])
+            key = id_.encode()
+            value = encode_entry(Entry(entry.read, entry.partition, entry.offset, entry.timestamp, record))
+            keys.append(key)
+            values.append(value)
+            size += len(key) + len(value)
             if size >= pieces.BYTES_AT_ONCE:
                 yield rows.record_batch(Kind.CHANGE, keys, values)
                 keys, values, size = [], [], 0
@@ -176,14 +178,14 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> It
     """Decode a batch into ``changes`` and yield its dead letters."""
     decode, engine = subscription_decoder(task.decoding.of_topic(task.topic)), engine_named(task.engine)
     letters, reread = list[DeadLetter](), list[DeadLetter]()
-    columns = [batch.column(name).to_pylist() for name in ("key", "value", "partition", "offset")]
+    columns = [_to_list(batch, name) for name in ("key", "value", "partition", "offset")]
     timestamps = batch.column("millis").to_pylist() if "millis" in batch.column_names else [-1] * batch.num_rows
     for key, value, partition, offset, timestamp in zip(*columns, timestamps, strict=True):
         id_ = None
         try:
             # The id of a rejected record is still needed: it may have been accepted under a higher limit.
             id_ = decode_id(key, NO_LIMITS)
-            if value is not None:
+            if value is not None and len(key) > task.decoding.limits.key_bytes:
                 decode_id(key, task.decoding.limits)
             task.placing.check(key, partition)
             subscription = None if value is None else check_engine(engine, decode(id_, value))
@@ -209,3 +211,8 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> It
     if reread:
         values = [msgspec.msgpack.encode(letter) for letter in reread]
         yield rows.record_batch(Kind.REREAD_DEAD_LETTER, [letter.key for letter in reread], values)
+
+
+def _to_list(batch: pa.RecordBatch, name: str) -> list[Any]:
+    """Return a binary column, or one of integers without nulls. ``to_pylist`` can be several times slower."""
+    return cast(list[Any], batch.column(name).to_numpy(zero_copy_only=False).tolist())
