@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 from benchmarks.papers.figure import Figure
 from benchmarks.papers.whang2009 import cnf, dnf, ranking, skew
 
-FIGURES: dict[int | str, Callable[[], Figure]] = {
+FIGURES: dict[Any, Callable[[], Figure]] = {
     14: dnf.figure_14,
     "14-skewed": skew.figure_14_skewed,
     15: dnf.figure_15,

@@ -11,7 +11,7 @@ import random
 from benchmarks.papers.figure import Claim, Figure
 from benchmarks.papers.reasons import reading
 from benchmarks.papers.sweep import Point, ratios, sized, span, sweep
-from benchmarks.papers.whang2009.setting import DNF_ENGINES, MS, PAPER, event_count, marks, shares
+from benchmarks.papers.whang2009.setting import MS, PAPER, event_count, marks, shares
 from tocsin.index.engines import ENGINES
 from tocsin.schemas.expression import And, In
 from tocsin.schemas.records import Event, Subscription
@@ -48,7 +48,7 @@ def figure_14_skewed() -> Figure:
     count, rng = sized(100_000, 1_000_000), random.Random(1)
     contracts = skewed_contracts(count, rng)
     points = (Point(n, contracts, skewed_events(event_count(), n, rng)) for n in (1, 3, 8))
-    swept = sweep(DNF_ENGINES | {"kindex-cnf": ENGINES["kindex-cnf"]}, points)
+    swept = sweep({name: ENGINES[name] for name in ("kindex-dnf", "kindex-cnf", "counting")}, points)
     dnf = swept.of("kindex-dnf")
     above = ratios(swept.of("counting"), dnf)
     return Figure(
