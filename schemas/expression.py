@@ -15,10 +15,13 @@ from tocsin.schemas.values import Number, Value
 FIELDS: Final = "fields"
 """The function that yields the values of all attributes below the name ``of``, or of all attributes if it is empty."""
 
+COUNT: Final = "count"
+"""The function that yields the number of items under the name ``of``; see `tocsin.schemas.functions.structure`."""
+
 SELF: Final = "@"
 """The attribute that holds an element that is not an object; see `Element`."""
 
-Relation: TypeAlias = Literal["eq", "lt", "le", "gt", "ge"]
+Relation: TypeAlias = Literal["eq", "lt", "le", "gt", "ge", "starts_with", "ends_with", "contains"]
 
 
 class Derive(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -256,6 +259,32 @@ class Compare(_Node, frozen=True, tag="compare"):
     weight: float | None = None
 
 
+class Distinct(_Node, frozen=True, tag="distinct"):
+    """True when the record has different contents under two names. Null equals null and a missing field."""
+
+    attribute: str
+    other: str
+    weight: float | None = None
+
+
+class Near(_Node, frozen=True, tag="near"):
+    """True when some string value has a keyword of each list, with at most ``distance`` words between the two.
+
+    The two occurrences do not overlap. With ``ordered``, the one from ``first`` comes first. The keywords, the prefixes
+    and the accents are as in `Keywords`.
+    """
+
+    attribute: Attribute
+    first: tuple[str, ...]
+    second: tuple[str, ...]
+    distance: int
+    ordered: bool = False
+    first_prefix: bool = False
+    second_prefix: bool = False
+    ignore_accents: bool = False
+    weight: float | None = None
+
+
 class GeoDistance(_Node, frozen=True, tag="geo_distance"):
     """True when some point is at most ``meters`` from a centre; see `tocsin.schemas.functions.geo`.
 
@@ -282,8 +311,8 @@ class GeoBox(_Node, frozen=True, tag="geo_box"):
     weight: float | None = None
 
 
-RecordLeaf: TypeAlias = Element | AtLeast | ExplicitNull | IsObject | Compare | GeoDistance | GeoBox
-"""The leaves whose truth does not follow from the values of a single attribute."""
+RecordLeaf: TypeAlias = Element | AtLeast | ExplicitNull | IsObject | Compare | Distinct | Near | GeoDistance | GeoBox
+"""The leaves that do not reduce to tests of the single values of one attribute."""
 
 ValueLeaf: TypeAlias = (
     In

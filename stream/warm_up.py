@@ -57,6 +57,7 @@ FILTERS = (
     "a contains 'x' or a contains 'yz'",
     "t has 'x' or t glob 'x*y' or t ends with 'x'",
     "n = 7 and any d where (e = 1) and * = 'z' or upper(t) ends with 'X'",
+    "t has 'x' within 1 words of 'é' or count(a) = 2 or a is distinct from field(b)",
     "a = 'x' ^2 or flag = true",
     "a = 'x' ^2 or flag = true",
 )

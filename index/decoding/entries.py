@@ -112,7 +112,10 @@ class Entries(NamedTuple):
         columns, made = self.columns.take(np.repeat(np.arange(len(counts)), counts)), np.repeat(is_raw, counts)
         key, offsets = slice_indices(first[place], counts[is_raw]), keys.offsets.astype(np.int64) + len(data)
         columns.role[made], columns.start[made], columns.stop[made] = VALUE, offsets[key], offsets[key + 1]
-        return Entries(columns, self.names, np.concatenate([self.keys, keys.data]))
+        converted = Entries(columns, self.names, np.concatenate([self.keys, keys.data]))
+        # A field that becomes no value or several no longer has one node, so counting the nodes would be wrong.
+        uneven = np.unique(self.columns.row[counts != 1])
+        return Entries.merge([converted, Entries.of_unknown_structure(uneven)]) if len(uneven) else converted
 
     def to_arrays(self, rows: Int64s, has_time: bool, has_nodes: bool) -> EntryArrays:
         """Return the encoder's input for the records at ``rows``, which ascend and include the row of every entry."""

@@ -61,4 +61,6 @@ def _extended(block: EventBlock, prefixes: frozenset[str]) -> EventBlock | None:
         weight=weight[order],
         top=block.top,
         time=block.time,
+        events=block.events,
+        sources=block.sources,
     )

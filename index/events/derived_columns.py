@@ -14,9 +14,12 @@ from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.derivations import Family
 from tocsin.index.events.derived_numbers import CODES, NONE, WHOLE, NumericResults, numeric_results
 from tocsin.index.events.derived_texts import text_columns
-from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.event_block import NO_TIME, EventBlock
 from tocsin.index.events.plain_column import plain_column
+from tocsin.index.events.record_structure import count_column
 from tocsin.index.jit.kernel import kernel
+from tocsin.index.logic.attribute_names import ELAPSED, count_path
+from tocsin.schemas.expression import COUNT
 from tocsin.schemas.functions.derived import FUNCTIONS
 
 Int32s = npt.NDArray[np.int32]
@@ -40,12 +43,26 @@ def columns_of(block: EventBlock, source: Family | str) -> tuple[Column, ...]:
     """
     if source not in block.columns:
         if isinstance(source, str):
-            columns = plain_column(block, source)
+            path = count_path(source)
+            columns = plain_column(block, source) if path is None else (count_column(block, path),)
+        elif source.function == COUNT:
+            columns = columns_of(block, source.source)
+        elif source.function == ELAPSED:
+            elapsed = (_elapsed(instants, block.time) for instants in columns_of(block, source.source))
+            columns = tuple(map(_charged, filter(len, elapsed)))
         else:
             inner = columns_of(block, source.source)
             columns = tuple(_charged(made) for column in inner for made in _derived(column, source) if len(made))
         block.columns[source] = columns
     return block.columns[source]
+
+
+def _elapsed(instants: Column, time: Int64s) -> Column:
+    """Subtract each instant from the time of its event."""
+    entries = instants.entries.take(time[instants.entries.event] != NO_TIME)
+    values, place = np.unique(time[entries.event] - instants.numbers.content[entries.place], return_inverse=True)
+    numbers = ExactNumbers(np.ones(len(values), np.bool_), values)
+    return Column(numbers, [], np.zeros(len(values), np.int32), entries._replace(place=place.astype(np.int32)))
 
 
 def _charged(column: Column) -> Column:

@@ -17,6 +17,7 @@ from tocsin.schemas.expression import (
     Attribute,
     Compare,
     ContainsAll,
+    Distinct,
     Element,
     EqualsSet,
     Exists,
@@ -26,6 +27,7 @@ from tocsin.schemas.expression import (
     IsObject,
     Keywords,
     Leaf,
+    Near,
     NotExists,
     NotIn,
     RecordLeaf,
@@ -34,6 +36,7 @@ from tocsin.schemas.expression import (
 )
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_tree, format_value
 from tocsin.schemas.functions.geo import Point, distance, points_at
+from tocsin.schemas.functions.proximity import smallest_gap
 from tocsin.schemas.functions.structure import element_events, fields_at, items_of
 from tocsin.schemas.records import Event
 from tocsin.schemas.values import Value, value_key
@@ -42,6 +45,9 @@ _PLACEHOLDER_ATTRIBUTE = "value"
 
 MAX_LISTED = 5
 """The number of items that a description lists."""
+
+MAX_FIELD_LENGTH = 80
+"""The number of characters of a field's JSON that a description shows."""
 
 
 class Evidence(NamedTuple):
@@ -106,8 +112,27 @@ def _of_record(leaf: RecordLeaf, event: Event) -> Evidence:
             related = tuple(a for a in values if any(are_related(a, relation, b) for b in others))
             sides = (_has(list(map(format_value, side))) for side in (values, others))
             return Evidence(values, related, found=f"{next(sides)}; {format_attribute(other)} {next(sides)}")
+        case Distinct(name, other):
+            left, right = (_describe_fields(fields_at(event.document(), path)) for path in (name, other))
+            return Evidence(values, found=f"{left}; {format_attribute(other)} {right}")
+        case Near():
+            return _of_near(leaf, values)
     points = points_at(event.document(), leaf.attribute, leaf.lon_attribute)
     return Evidence(values, found=_has([_describe_point(leaf, point) for point in points]))
+
+
+def _describe_fields(fields: Sequence[object]) -> str:
+    texts = [msgspec.json.encode(field).decode() for field in fields]
+    return _has([text if len(text) <= MAX_FIELD_LENGTH else f"{text[:MAX_FIELD_LENGTH]}…" for text in texts])
+
+
+def _of_near(leaf: Near, values: tuple[Value, ...]) -> Evidence:
+    gaps = {text: gap for text in values if isinstance(text, str) and (gap := smallest_gap(leaf, text)) is not None}
+    if not gaps:
+        missing = f"no value has a keyword of each side{' in this order' * leaf.ordered}"
+        return Evidence(values, found=missing if values else "absent")
+    met, fewest = tuple(text for text, gap in gaps.items() if gap <= leaf.distance), min(gaps.values())
+    return Evidence(values, met, found=f"the nearest keywords have {fewest:,} word{'s' * (fewest != 1)} between them")
 
 
 def _describe_point(leaf: GeoDistance | GeoBox, point: Point) -> str:

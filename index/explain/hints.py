@@ -99,7 +99,7 @@ def _of_attribute(attribute: Attribute, document: Document, expects_object: bool
     if not fields:
         return _of_parents(attribute, document) or _envelope(attribute, document)
     if "length" in functions and any(isinstance(field, list | tuple) for field in fields):
-        return f"{name} is an array, and length counts the characters of each item, not the items"
+        return f"{name} is an array, and length counts the characters of each item; count({name}) counts the items"
     for item in items_of(fields):
         for kind, value in _TYPED_FORMS if isinstance(item, dict) and not expects_object else ():
             if value in item and str(item.get(kind)).startswith(("String", "Number", "Binary")):

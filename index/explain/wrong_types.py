@@ -7,12 +7,14 @@ from collections.abc import Callable, Sequence
 from tocsin.index.logic.flat_tree import flat_tree, is_leaf
 from tocsin.index.reference.oracle import leaf_values
 from tocsin.schemas.expression import (
+    COUNT,
     FIELDS,
     AtLeast,
     Attribute,
     Cidr,
     Compare,
     ContainsAll,
+    Distinct,
     Element,
     EqualsSet,
     Exists,
@@ -23,6 +25,7 @@ from tocsin.schemas.expression import (
     In,
     IsObject,
     Leaf,
+    Near,
     NotExists,
     NotIn,
     Range,
@@ -72,8 +75,10 @@ def wrong_type(leaf: Leaf, event: Event) -> str | None:
             return _first_inside((where,), element_events(event, attribute))
         case AtLeast(_, args):
             return _first_inside(args, (event,))
-        case ExplicitNull() | IsObject():
+        case ExplicitNull() | IsObject() | Distinct():
             return None
+        case Near():
+            return _of_attribute(leaf.attribute, [STRING], event)
         case GeoDistance() | GeoBox():
             return _not_a_point(leaf, event)
         case Compare(left, _, right):
@@ -116,13 +121,15 @@ def _of_attribute(attribute: Attribute, wanted: list[str], event: Event) -> str 
         is_object = any(isinstance(item, dict) for item in items_of(fields_at(event.document(), attribute)))
         name = format_attribute(attribute)
         return f'{name} is an object, not a value; test its fields, or use "{name} is object"' if is_object else None
-    if attribute.function == FIELDS:
+    if attribute.function in (FIELDS, COUNT):
         return None
+    if attribute.function == "age" and event.time is None and _values(event, attribute.of):
+        return "the event has no time of its own, which an age is relative to; give the event a timestamp"
     return _of_attribute(attribute.of, [_input_of(attribute.function)], event)
 
 
 def _input_of(function: str) -> str:
-    if function == "to_time" or function in CALENDAR_PARTS:
+    if function in ("to_time", "period_start", "age") or function in CALENDAR_PARTS:
         return TIME
     return STRING if FUNCTIONS[function].takes is str else NUMBER
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import NamedTuple
 
-from tocsin.index.logic.attribute_names import attribute_name, fields_prefix
+from tocsin.index.logic.attribute_names import attribute_name, base_attribute, is_computed
 from tocsin.index.logic.keyword_reduction import words_attribute
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Attribute, Derive, Expression, In, Keywords, Not, Or
@@ -54,7 +54,7 @@ def read_query(engine: str, subscription: Subscription) -> Query:
     while pending:
         node = pending.pop()
         if isinstance(node, In | Keywords) and _reads_any_field(node.attribute):
-            raise reject(engine, subscription, "'*' as an attribute", "name the attribute")
+            raise reject(engine, subscription, "'*' or count() as an attribute", "name the attribute")
         if isinstance(node, In) and len(node.values) == 1:
             terms.append((attribute_name(node.attribute), node.values[0]))
             weights += node.weights or (1.0,)
@@ -85,7 +85,7 @@ def read_query(engine: str, subscription: Subscription) -> Query:
 
 
 def _reads_any_field(attribute: Attribute) -> bool:
-    return not isinstance(attribute, str) and fields_prefix(attribute_name(attribute)) is not None
+    return not isinstance(attribute, str) and is_computed(base_attribute(attribute))
 
 
 def reject(

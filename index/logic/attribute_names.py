@@ -6,6 +6,7 @@ attributes like any other, and a reader can reconstruct the derivation from the 
 attributes, because the codecs reject names that begin with NUL.
 
 ``prefix.*`` has a reserved name of its own and counts as a plain attribute, because it does not depend on ``prefix``.
+Likewise, the base of ``count(path)`` is a reserved name, because a count does not follow from the values of ``path``.
 """
 
 from __future__ import annotations
@@ -13,11 +14,16 @@ from __future__ import annotations
 import json
 from typing import NamedTuple
 
-from tocsin.schemas.expression import FIELDS, Attribute, Derive
+from tocsin.schemas.expression import COUNT, FIELDS, Attribute, Derive
+from tocsin.schemas.functions.derived import age_unit
 from tocsin.schemas.values import Value
 
 _MARK = "\0["
 _FIELDS_MARK = "\0*"
+_COUNT_MARK = "\0#"
+
+ELAPSED = "~elapsed"
+"""The step of ``age`` that subtracts an instant from the event's time. No other step depends on the event."""
 
 
 class Step(NamedTuple):
@@ -55,8 +61,27 @@ def fields_name(prefix: str) -> str:
 
 def fields_prefix(name: str) -> str | None:
     """Return the prefix if a canonical name is that of ``prefix.*`` or is derived from it, otherwise None."""
-    base = name if (derivation := parse_derivation(name)) is None else derivation.base
-    return base.removeprefix(_FIELDS_MARK) if base.startswith(_FIELDS_MARK) else None
+    return _after_mark(name, _FIELDS_MARK)
+
+
+def count_path(name: str) -> str | None:
+    """Return the path if a canonical name is that of ``count(path)`` or is derived from it, otherwise None."""
+    return _after_mark(name, _COUNT_MARK)
+
+
+def is_computed(base: str) -> bool:
+    """Return whether a base attribute is that of ``prefix.*`` or ``count(path)``, rather than one of the event."""
+    return base.startswith((_FIELDS_MARK, _COUNT_MARK))
+
+
+def base_name(name: str) -> str:
+    """Return the base attribute of a canonical name, which for a plain attribute is the name itself."""
+    return name if (derivation := parse_derivation(name)) is None else derivation.base
+
+
+def _after_mark(name: str, mark: str) -> str | None:
+    base = base_name(name)
+    return base.removeprefix(mark) if base.startswith(mark) else None
 
 
 def base_attribute(attribute: Attribute) -> str:
@@ -70,13 +95,17 @@ def derivation_of(attribute: Attribute) -> Derivation:
     """Return the derivation of an attribute. A plain attribute has no steps."""
     steps: list[Step] = []
     while isinstance(attribute, Derive):
-        if attribute.function != FIELDS:
+        if attribute.function == "age":
+            steps += [Step("divide", (age_unit(attribute.args),)), Step(ELAPSED, ()), Step("~instant", ())]
+        elif attribute.function != FIELDS:
             steps.append(Step(attribute.function, attribute.args))
         attribute = _input_of(attribute)
     return Derivation(attribute, tuple(reversed(steps)))
 
 
 def _input_of(derived: Derive) -> Attribute:
+    if derived.function == COUNT:
+        return _COUNT_MARK + str(derived.of)
     return fields_name(str(derived.of)) if derived.function == FIELDS else derived.of
 
 

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple, TypeAlias, TypeGuard
 
 from tocsin.index.logic.intervals import AFTER_ALL, BEFORE_ALL, TEXTS, Interval, interval, point, prefix_of
 from tocsin.schemas.expression import (
+    COUNT,
     FIELDS,
     Attribute,
     Contains,
@@ -198,6 +199,8 @@ _RESULTS: Final[dict[str, Callable[[Args, StringDomain], ResultDomain]]] = {
     "upper": lambda args, source: StringDomain((str.upper,)),
     "substring": _substring,
     "length": _length,
+    COUNT: lambda args, source: _length(args, StringDomain()),
+    "age": lambda args, source: NumberDomain(ANY_NUMBER),
     "year": _integers(1, 9999),
     "month": _integers(1, 12),
     "day": _integers(1, 31),

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any, TypeAlias
 
 from tocsin.index.reference.oracle_keywords import keyword_terms, keywords_hold
 from tocsin.schemas.expression import (
+    COUNT,
     FIELDS,
     And,
     AtLeast,
@@ -18,6 +19,7 @@ from tocsin.schemas.expression import (
     Contains,
     ContainsAll,
     Derive,
+    Distinct,
     Element,
     EndsWith,
     EqualsSet,
@@ -30,6 +32,7 @@ from tocsin.schemas.expression import (
     Keywords,
     Leaf,
     Matches,
+    Near,
     Not,
     NotExists,
     NotIn,
@@ -46,7 +49,8 @@ from tocsin.schemas.functions.derived import derived_values
 from tocsin.schemas.functions.geo import contains_point, points_at
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.schemas.functions.patterns import full_match
-from tocsin.schemas.functions.structure import element_events, fields_at, is_below, items_of
+from tocsin.schemas.functions.proximity import smallest_gap
+from tocsin.schemas.functions.structure import are_distinct, count_items, element_events, fields_at, is_below, items_of
 from tocsin.schemas.functions.texts import fold, glob_ignoring_case, glob_regex
 from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.records import Event
@@ -55,6 +59,12 @@ from tocsin.schemas.values import Value, ValueKey, same_value, score_term, value
 
 WeightedValues: TypeAlias = tuple[tuple[Value, float], ...]
 """(value, event weight) pairs."""
+
+_TEXT_RELATIONS: dict[str, Callable[[str, str], bool]] = {
+    "starts_with": str.startswith,
+    "ends_with": str.endswith,
+    "contains": operator.contains,
+}
 
 
 def leaf_values(event: Event, attribute: Attribute) -> WeightedValues:
@@ -67,11 +77,14 @@ def leaf_values(event: Event, attribute: Attribute) -> WeightedValues:
         functions.pop()
         names = (name for name in event.attributes if is_below(name, attribute))
         present = _merged(pair for name in names for pair in leaf_values(event, name))
+    elif functions and functions[-1].function == COUNT:
+        functions.pop()
+        present = ((sum(map(count_items, fields_at(event.document(), attribute))), 1.0),)
     else:
         values = event.attributes.get(attribute, ())
         present = tuple(zip(values, event.weights.get(attribute, (1.0,) * len(values)), strict=True))
     for function in reversed(functions):
-        present = _derived(present, function)
+        present = _derived(present, function, event.time)
     return present
 
 
@@ -149,6 +162,8 @@ def threshold_shares(leaf: Leaf, event: Event) -> tuple[int, int]:
 
 def are_related(a: Value, relation: Relation, b: Value) -> bool:
     """Return whether two values are in a relation. They must have the same type, and booleans have no order."""
+    if relation in _TEXT_RELATIONS:
+        return isinstance(a, str) and isinstance(b, str) and _TEXT_RELATIONS[relation](a, b)
     if value_key(a)[0] != value_key(b)[0] or (isinstance(a, bool) and relation != "eq"):
         return False
     return bool(getattr(operator, relation)(a, b))
@@ -179,13 +194,18 @@ def _record_holds(leaf: RecordLeaf, event: Event) -> bool:
         case Compare(left, relation, right):
             others = leaf_values(event, right)
             return any(are_related(a, relation, b) for a, _ in leaf_values(event, left) for b, _ in others)
+        case Distinct(name, other):
+            return are_distinct(fields_at(event.document(), name), fields_at(event.document(), other))
+        case Near():
+            texts = (value for value, _ in leaf_values(event, leaf.attribute) if isinstance(value, str))
+            return any(gap is not None and gap <= leaf.distance for gap in (smallest_gap(leaf, one) for one in texts))
     return any(contains_point(leaf, point) for point in points_at(event.document(), leaf.attribute, leaf.lon_attribute))
 
 
-def _derived(present: WeightedValues, function: Derive) -> WeightedValues:
+def _derived(present: WeightedValues, function: Derive, time: int | None) -> WeightedValues:
     """Apply a function and return its distinct results, each with the largest weight among its source values."""
     name, args = function.function, function.args
-    return _merged((result, weight) for source, weight in present for result in derived_values(name, args, source))
+    return _merged((one, weight) for source, weight in present for one in derived_values(name, args, source, time))
 
 
 def _merged(pairs: Iterable[tuple[Value, float]]) -> WeightedValues:

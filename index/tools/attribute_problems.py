@@ -12,7 +12,7 @@ import msgspec
 from tocsin.index.explain.hints import find_hint
 from tocsin.index.explain.wrong_types import wrong_type
 from tocsin.index.logic.flat_tree import flat_tree, is_leaf
-from tocsin.schemas.expression import SELF, AtLeast, Attribute, Compare, Derive, Element, Expression, Leaf
+from tocsin.schemas.expression import SELF, AtLeast, Attribute, Compare, Derive, Distinct, Element, Expression, Leaf
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.functions.structure import element_events, fields_at, parents_of
 from tocsin.schemas.records import Event
@@ -96,7 +96,7 @@ def _leaves(expression: Expression, scope: tuple[str, ...]) -> Iterator[tuple[Le
 def _tested_names(leaf: Leaf, scope: tuple[str, ...]) -> list[str]:
     """Return the full names of the attributes that a predicate reads. A bare ``*`` has no name."""
     attributes: list[Attribute | None] = [getattr(leaf, "attribute", None), getattr(leaf, "lon_attribute", None)]
-    if isinstance(leaf, Compare):
+    if isinstance(leaf, Compare | Distinct):
         attributes.append(leaf.other)
     names = []
     for attribute in attributes:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Iterable, Iterator, Sequence
 
-from tocsin.index.logic.attribute_names import base_attribute
+from tocsin.index.logic.attribute_names import base_attribute, count_path
 from tocsin.index.logic.flat_tree import flat_tree
 from tocsin.schemas.expression import (
     Cidr,
@@ -18,6 +18,7 @@ from tocsin.schemas.expression import (
     Glob,
     In,
     Keywords,
+    Near,
     NotIn,
     Range,
     StartsWith,
@@ -71,7 +72,7 @@ def _attribute_values(expression: Expression, chance: random.Random) -> Iterator
         attribute = getattr(node, "attribute", None)
         if attribute is not None:
             name = base_attribute(attribute)  # functions are not inverted; the value is used as it is
-            yield from ((name, value) for value in _values(node, chance))
+            yield from ((count_path(name) or name, value) for value in _values(node, chance))
 
 
 def _values(leaf: Expression, chance: random.Random) -> Sequence[Value]:
@@ -93,6 +94,8 @@ def _values(leaf: Expression, chance: random.Random) -> Sequence[Value]:
             return [chance.choice(networks).partition("/")[0]]
         case Keywords(all=every, any=some):
             return [" ".join([*(every or ()), *(some or ())[:1]])]
+        case Near(first=first, second=second):
+            return [f"{chance.choice(first)} {chance.choice(second)}"]
         case Exists():
             return [ANY_VALUE]
         case _:

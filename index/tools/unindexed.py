@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from enum import Enum
 from typing import NamedTuple
 
-from tocsin.index.logic.attribute_names import base_attribute, fields_prefix
+from tocsin.index.logic.attribute_names import base_attribute, count_path, fields_prefix
 from tocsin.index.logic.flat_tree import FlatTree, flat_tree, is_leaf
 from tocsin.schemas.expression import And, AtLeast, Expression, NotExists, NotIn, Or
 from tocsin.schemas.records import Subscription
@@ -124,6 +124,6 @@ def _names(tree: FlatTree, places: Iterable[int]) -> str:
     """Format the attribute names of the leaves among the given nodes for the advice."""
     leaves = [node for place in places if is_leaf(node := tree.nodes[place])]
     bases = (base_attribute(leaf.attribute) for leaf in leaves if not isinstance(leaf, AtLeast))
-    names = list(dict.fromkeys(name for name in bases if fields_prefix(name) is None))
+    names = list(dict.fromkeys(count_path(name) or name for name in bases if fields_prefix(name) is None))
     more = ", …" if len(names) > NAMED_ATTRIBUTES else ""
     return f" values of {', '.join(names[:NAMED_ATTRIBUTES])}{more}" if names else ""

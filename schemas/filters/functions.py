@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from tocsin.schemas.filters.tokens import STATEMENT_STARTS
-from tocsin.schemas.functions.derived import CALENDAR_PARTS
+from tocsin.schemas.filters.tokens import CURRENT_TIMES, STATEMENT_STARTS
+from tocsin.schemas.functions.derived import CALENDAR_PARTS, USE_AGE
 
 INFIX_OPERATORS: Final = {"add": "+", "subtract": "-", "multiply": "*", "divide": "/", "mod": "%"}
 """The infix operator of each arithmetic function."""
@@ -13,16 +13,21 @@ INFIX_OPERATORS: Final = {"add": "+", "subtract": "-", "multiply": "*", "divide"
 INFIX_FUNCTIONS: Final = {sign: function for function, sign in INFIX_OPERATORS.items()} | {"mod": "mod"}
 """The function of each infix operator, in lower case."""
 
-RELATION_SIGNS: Final = {"eq": "=", "lt": "<", "le": "<=", "gt": ">", "ge": ">="}
+RELATION_SIGNS: Final = {"eq": "=", "lt": "<", "le": "<=", "gt": ">", "ge": ">="} | {
+    relation: relation.replace("_", " ") for relation in ("starts_with", "ends_with", "contains")
+}
 """The operator of each relation between two attributes."""
 
 SYNONYMS: Final = {
+    "array_length": "count",
+    "cardinality": "count",
     "ceiling": "ceil",
     "char_length": "length",
     "character_length": "length",
     "lcase": "lower",
     "len": "length",
     "modulo": "mod",
+    "size": "count",
     "substr": "substring",
     "ucase": "upper",
 }
@@ -51,6 +56,8 @@ UNSUPPORTED_FUNCTIONS: Final = {
         ("date", "datetime", "time", "timestamp", "to_date", "to_timestamp", "date_trunc"),
         "compare times directly, as in created >= time '2026-05-01'",
     ),
+    **dict.fromkeys(CURRENT_TIMES, USE_AGE),
+    "near": "write text has 'storm' within 5 words of 'warning'",
     **dict.fromkeys(STATEMENT_STARTS, "a filter is only the condition, so remove this word"),
 }
 """The remedy for each function of another language that has no equivalent here."""

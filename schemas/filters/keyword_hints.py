@@ -15,6 +15,7 @@ from tocsin.schemas.filters.operands import MIN_SIMILARITY
 from tocsin.schemas.filters.tokens import (
     ABSENT,
     COMPARISONS,
+    CURRENT_TIMES,
     FOREIGN_KEYWORDS,
     NON_RESERVED_WORDS,
     PHRASES,
@@ -26,6 +27,7 @@ from tocsin.schemas.filters.tokens import (
     TIMES,
     note_on,
 )
+from tocsin.schemas.functions.derived import USE_AGE
 
 Diagnosis = tuple[str, str] | tuple[str, str, int] | None
 """A hint's result: the reason code, the message and, if the error is not at the offending token, its offset."""
@@ -79,8 +81,8 @@ def after_is(scene: ErrorContext) -> Diagnosis:
             "filter.syntax",
             f"""use "{absent}" to test for presence, or {"!=" if negated else "="} '' to test for an empty string""",
         )
-    if word in ("distinct", "equal", "equals") or scene.kind in ("STRING", "NUMBER"):
-        sign = "=" if (word == "distinct") == negated else "!="
+    if word in ("equal", "equals") or scene.kind in ("STRING", "NUMBER"):
+        sign = "!=" if negated else "="
         return "filter.syntax", f'"is" takes only null, true or false; compare a value with "{sign}"'
     if (
         word in FOREIGN_KEYWORDS
@@ -108,6 +110,8 @@ def foreign_keyword(scene: ErrorContext) -> Diagnosis:
         return "operator.unknown", f'unknown operator "{word}"; write {_CONNECTIVES[word]}'
     if word in ("does", "do", "doesn") and scene.operator_wanted:
         return "operator.unknown", f'unknown operator "{word}"; use "not" by itself, as in name not contains \'x\''
+    if word == "near" and ("AND" in scene.wanted or scene.operator_wanted):
+        return "operator.unknown", "unknown operator \"near\"; write text has 'storm' within 5 words of 'warning'"
     if word == "div" and "SLASH" in scene.wanted:
         return "operator.unknown", 'unknown operator "div"; "/" is exact division, and floor(x / n) rounds it down'
     if word == "cidr" and scene.before_kind == "_WITHIN":
@@ -134,7 +138,10 @@ def quantifier(scene: ErrorContext) -> Diagnosis:
 
 
 def time(scene: ErrorContext) -> Diagnosis:
-    """Diagnose a malformed time literal, or another word in front of a string."""
+    """Diagnose the current time, a malformed time literal, or another word in front of a string."""
+    is_name = scene.bare_word in ("today", "ago", "interval") and not scene.rest.startswith(("(", "'"))
+    if scene.bare_word in CURRENT_TIMES and not is_name and scene.wanted & {"TIME", "NUMBER"}:
+        return "filter.syntax", USE_AGE
     if scene.kind == "STRING" and scene.operator_wanted and _closest(scene.word_before, TIMES):
         before = scene.before
         assert before is not None

@@ -16,6 +16,7 @@ from tocsin.schemas.expression import (
     Contains,
     ContainsAll,
     Derive,
+    Distinct,
     Element,
     EndsWith,
     EqualsSet,
@@ -30,6 +31,7 @@ from tocsin.schemas.expression import (
     Keywords,
     Leaf,
     Matches,
+    Near,
     Not,
     NotExists,
     NotIn,
@@ -145,11 +147,24 @@ def _of_record(leaf: RecordLeaf) -> str:
             return f"{subject} is object"
         case Compare(_, relation, other):
             return f"{subject} {RELATION_SIGNS[relation]} field({format_attribute(other)})"
+        case Distinct(_, other):
+            return f"{subject} is distinct from field({format_attribute(other)})"
+        case Near():
+            first, second = _side(leaf.first, leaf.first_prefix), _side(leaf.second, leaf.second_prefix)
+            order, accents = "before" if leaf.ordered else "of", " ignore accents" * leaf.ignore_accents
+            return f"{subject} has {first} within {leaf.distance} words {order} {second}{accents}"
         case GeoDistance(_, lat, lon, meters):
             distance = f"{meters // 1000} km" if isinstance(meters, int) and meters % 1000 == 0 else f"{meters!r} m"
             return f"{subject} within {distance} of {_in_parentheses((lat, lon))}"
         case GeoBox(_, south, west, north, east):
             return f"{subject} within box {_in_parentheses((south, west, north, east))}"
+
+
+def _side(keywords: Sequence[str], prefix: bool) -> str:
+    """Format the keywords on one side of a proximity predicate."""
+    if len(keywords) == 1:
+        return "prefix " * prefix + format_value(keywords[0])
+    return f"any {'prefix ' * prefix}{_in_parentheses(keywords)}"
 
 
 def _predicate(leaf: ValueLeaf, subject: str) -> str:

@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 from lark import Token
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import FIELDS, Attribute, Derive
+from tocsin.schemas.expression import COUNT, FIELDS, Attribute, Derive
 from tocsin.schemas.filters.functions import INFIX_FUNCTIONS, SYNONYMS, UNITS, UNSUPPORTED_FUNCTIONS
 from tocsin.schemas.filters.tokens import FOREIGN_KEYWORDS, PHRASES, example_of, note_on
 from tocsin.schemas.functions.derived import PUBLIC_FUNCTIONS
@@ -160,7 +160,7 @@ class OperandRules:
 
 def unknown_function(name: Token) -> ValidationError | None:
     """Return the error for a token that is not a function name, or None if it is one."""
-    names = [*PUBLIC_FUNCTIONS, *SYNONYMS, "extract"]
+    names = [*PUBLIC_FUNCTIONS, COUNT, *SYNONYMS, "extract"]
     if name.lower() in names:
         return None
     operator = OPERATORS.get(name.lower().rpartition(".")[2].replace("_", ""))  # some languages have name.contains('x')
@@ -170,7 +170,7 @@ def unknown_function(name: Token) -> ValidationError | None:
     elif operator is not None:
         remedy = f'put the operator "{operator}" after the attribute, as in {example_of(operator)}{note_on(operator)}'
     else:
-        remedy = f'did you mean "{near[0]}"?' if near else f"expected one of: {', '.join(PUBLIC_FUNCTIONS)}"
+        remedy = f'did you mean "{near[0]}"?' if near else f"expected one of: {', '.join((*PUBLIC_FUNCTIONS, COUNT))}"
     return ValidationError("derive.function", f'unknown function "{name:.40}"; {remedy}', position_of(name))
 
 

@@ -1,17 +1,19 @@
-"""Grammar actions for the predicates on a record's structure, on two attributes and on points."""
+"""Grammar actions for the predicates on a record's structure, on two attributes, on points and on proximity."""
 
 # ruff: noqa: D102 - the grammar documents the rule methods
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any, Final
 
 from lark import Token
 
-from tocsin.schemas.expression import Compare, ExplicitNull, GeoBox, GeoDistance, IsObject
-from tocsin.schemas.filters.conditions import BOUND, Condition
-from tocsin.schemas.filters.operands import Operand, value_of
+from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.expression import Compare, Distinct, EqualsSet, ExplicitNull, GeoBox, GeoDistance, IsObject, Near
+from tocsin.schemas.filters.conditions import BOUND, Condition, Items
+from tocsin.schemas.filters.operands import Operand, position_of, value_of
 from tocsin.schemas.values import Number
 
 _METERS: Final = {"m": 1, "km": 1000, "mi": 1609.344}
@@ -25,7 +27,7 @@ class RecordConditionRules:
 
     def opposite(self, parts: list[Any]) -> Condition:
         condition: Condition = parts[1]
-        return condition._replace(negated=True)
+        return condition._replace(negated=not condition.negated)
 
     def explicit_null(self, parts: list[Token]) -> Condition:
         return Condition(ExplicitNull)
@@ -34,12 +36,49 @@ class RecordConditionRules:
         return Condition(IsObject)
 
     def compared_to_other(self, parts: list[Any]) -> Condition:
-        other: Operand = parts[-1]
-        relation = BOUND[parts[0]] if len(parts) > 1 else "eq"
-        return Condition(Compare, {"relation": relation, "other": other.attribute}, other=other)
+        return _comparison(BOUND[parts[0]] if len(parts) > 1 else "eq", parts[-1])
+
+    def starts_with_other(self, parts: list[Operand]) -> Condition:
+        return _comparison("starts_with", parts[0])
+
+    def ends_with_other(self, parts: list[Operand]) -> Condition:
+        return _comparison("ends_with", parts[0])
+
+    def contains_other(self, parts: list[Operand]) -> Condition:
+        return _comparison("contains", parts[0])
 
     def unequal_to_other(self, parts: list[Operand]) -> Condition:
         return self.compared_to_other(parts)._replace(negated=True)
+
+    def distinct(self, parts: list[Operand | Token]) -> Condition:
+        other = parts[0]
+        if isinstance(other, Operand):
+            return Condition(Distinct, {"other": other.attribute}, other=other)
+        return Condition(EqualsSet, {"values": (value_of(other),)}, {"values": (other,)}, negated=True)
+
+    def nearby(self, parts: list[Any]) -> list[Any]:
+        """Return the distance, and the tokens and keywords after it."""
+        return parts
+
+    def near(self, parts: list[Any]) -> Condition:
+        *left, (distance, *right) = parts
+        signs = [{part.type: part for part in side if isinstance(part, Token)} for side in (left, right)]
+        if quantifier := signs[0].get("ALL") or signs[0].get("NONE"):
+            raise ValidationError(
+                "filter.syntax",
+                f'"has {quantifier}" cannot have a distance; use "has any", and "and" or "not" around the predicate',
+                position_of(quantifier),
+            )
+        keywords = {"first": _keywords(left[-1]), "second": _keywords(right[-3 if "ACCENTS" in signs[1] else -1])}
+        members = {
+            **{side: tuple(map(value_of, tokens)) for side, tokens in keywords.items()},
+            "distance": value_of(distance),
+            "ordered": "BEFORE" in signs[1],
+            "first_prefix": "PREFIX" in signs[0],
+            "second_prefix": "PREFIX" in signs[1],
+            "ignore_accents": "ACCENTS" in signs[1],
+        }
+        return Condition(Near, members, {**keywords, "distance": (distance,)})
 
     def circle(self, parts: list[Token]) -> Condition:
         distance, lat, lon = parts
@@ -54,6 +93,22 @@ class RecordConditionRules:
     def enclosing(self, parts: list[Any]) -> list[Any]:
         """Return the keyword, the attribute name or the count, and the conditions inside."""
         return parts
+
+
+def _comparison(relation: str, other: Operand) -> Condition:
+    return Condition(Compare, {"relation": relation, "other": other.attribute}, other=other)
+
+
+def _keywords(listed: Items | Token) -> Sequence[Token]:
+    if isinstance(listed, Token):
+        return (listed,)
+    if listed.weights is not None:
+        raise ValidationError(
+            "weights.position",
+            "keywords with a distance do not score; remove the weight, or put it after the whole predicate",
+            position_of(next(token for token in listed.weighed if token.type == "NUMBER")),
+        )
+    return listed.tokens
 
 
 def _meters(distance: Token) -> Number:

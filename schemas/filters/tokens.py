@@ -32,7 +32,7 @@ NON_RESERVED_WORDS: Final = {
     "_WITHIN": "within",
     **{kind: kind.strip("_").lower() for kind in ("_CASE", "_FOR", "_FROM", "NONE", "_OF", "TIME", "_WITH")},
     **{kind: kind.strip("_").lower() for kind in ("AT", "_BOX", "_FIELD", "_LEAST", "_OBJECT", "_POINT", "_WHERE")},
-    "_EXPLICIT": "explicit",
+    **{kind: kind.strip("_").lower() for kind in ("BEFORE", "_DISTINCT", "_EXPLICIT", "_WORDS")},
 }
 """Keywords that are also valid names, by token type. Some map to the whole phrase that they start."""
 
@@ -135,6 +135,11 @@ PRESENT: Final = frozenset(("present", "defined", "known", "set", "notnull", "ex
 STATEMENT_STARTS: Final = frozenset(("select", "where", "when", "if", "having", "filter"))
 STATEMENT_ENDS: Final = frozenset(("limit", "order", "group", "having", "fetch", "offset", "union"))
 """Words that precede (`STATEMENT_STARTS`) or follow the condition in an SQL statement."""
+
+CURRENT_TIMES: Final = frozenset(
+    ("now", "today", "ago", "getdate", "sysdate", "current_date", "current_time", "current_timestamp", "interval")
+)
+"""Words that users may write for the current time, or for a time relative to it."""
 
 ARITHMETIC_TOKENS: Final = ("PLUS", "MINUS", "STAR", "SLASH", "PERCENT", "MOD")
 

@@ -36,6 +36,17 @@ CALENDAR_PARTS: Final = ("year", "month", "day", "hour", "minute", "second", "we
 """The functions that extract a part of a time."""
 
 
+AGE_UNITS: Final = {"seconds": 10**6, "minutes": 60 * 10**6, "hours": 3600 * 10**6, "days": 86_400 * 10**6}
+"""The microseconds in each unit of ``age``."""
+
+
+USE_AGE: Final = (
+    "filters have no current time, so that a replay gives the same answer; test the age relative to the event's own "
+    "time, as in age(created, 'hours') < 1"
+)
+"""The remedy for ``now`` in any spelling."""
+
+
 class Function(NamedTuple):
     """A function of one value and constant arguments.
 
@@ -57,7 +68,7 @@ class Function(NamedTuple):
     apply: Callable[[Value, Args], tuple[Value, ...]]
 
 
-def derived_values(function: str, args: Args, value: Value) -> tuple[Value, ...]:
+def derived_values(function: str, args: Args, value: Value, time: int | None = None) -> tuple[Value, ...]:
     """Apply a function to one value and return its results, if any.
 
     Parameters
@@ -68,11 +79,20 @@ def derived_values(function: str, args: Args, value: Value) -> tuple[Value, ...]
         Arguments that `check_function` accepts.
     value
         Any value.
+    time
+        The event's time in microseconds since the epoch. Without it, ``age`` has no result.
     """
     known = FUNCTIONS[function]
     if known.takes is (float if isinstance(value, str) else str) or isinstance(value, bool):
         return ()
+    if function == "age" and time is not None and (instant := parse_instant(str(value))) is not None:
+        return (arithmetic.divide(time - instant, age_unit(args)),)
     return known.apply(value, args)
+
+
+def age_unit(args: Args) -> int:
+    """Return the unit of a call of ``age`` in microseconds."""
+    return AGE_UNITS[str(args[0]) if args else "seconds"]
 
 
 def check_function(function: str, args: Args, path: str = "") -> None:
@@ -131,6 +151,14 @@ def _optional_zone(args: Args) -> str | None:
         f"did you mean '{near[0]}'?" if near else "use a name such as 'Europe/Berlin' or an offset such as '+01:00'"
     )
     return f"unknown time zone {args[0]!r:.40}; {remedy}"
+
+
+def _optional_unit(args: Args) -> str | None:
+    if len(args) > 1:
+        return _wrong_count("an optional unit", args)
+    if not args or args[0] in AGE_UNITS:
+        return None
+    return f"unknown unit {args[0]!r:.40}; expected one of: {', '.join(map(repr, AGE_UNITS))}"
 
 
 def _is_number(arg: Value) -> bool:
@@ -243,6 +271,7 @@ PUBLIC_FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
         **{part: _calendar(part) for part in CALENDAR_PARTS},
         "to_time": Function(str, "to_time(attribute[, zone])", _optional_zone, _to_time),
         "period_start": Function(str, "period_start(attribute)", _no_args, _period_start),
+        "age": Function(str, "age(attribute[, unit])", _optional_unit, lambda value, args: ()),  # needs a time
         "from_epoch_seconds": _epoch("from_epoch_seconds", 1_000_000),
         "from_epoch_millis": _epoch("from_epoch_millis", 1_000),
         "to_number": Function(object, "to_number(attribute)", _no_args, lambda value, args: _present(to_number(value))),

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from tocsin.schemas.expression import SELF
 from tocsin.schemas.records import Document, Event
-from tocsin.schemas.values import Value, distinct_values
+from tocsin.schemas.values import Value, distinct_values, same_value
 
 METADATA: Final = ("$key", "$headers", "$topic")
 """The attributes that come from a Kafka record rather than from its value."""
@@ -98,6 +98,31 @@ def elements_of(value: Any) -> Iterator[Document]:
             yield {SELF: item}
 
 
+def count_items(field: Any) -> int:
+    """Return the length of an array, with its duplicates and nulls. Null has no items, and anything else is one."""
+    return len(field) if isinstance(field, list | tuple) else int(field is not None)
+
+
+def are_distinct(fields: list[Any], others: list[Any]) -> bool:
+    """Return whether the fields at two paths differ.
+
+    Arrays are compared in order, and objects by name. A field that is null equals a missing one, and NaN equals NaN.
+    """
+    pending: list[tuple[Any, Any]] = [([a for a in fields if a is not None], [b for b in others if b is not None])]
+    while pending:
+        a, b = pending.pop()
+        if isinstance(a, _VALUE_TYPES) and isinstance(b, _VALUE_TYPES):
+            if not same_value(a, b) and (a == a or b == b):
+                return True
+        elif isinstance(a, dict) and isinstance(b, dict):
+            pending += [(a.get(name), b.get(name)) for name in a.keys() | b.keys()]
+        elif isinstance(a, list | tuple) and isinstance(b, list | tuple) and len(a) == len(b):
+            pending += zip(a, b, strict=True)
+        elif a is not None or b is not None:
+            return True
+    return False
+
+
 def attributes_of(element: Document) -> dict[str, tuple[Value, ...]]:
     """Flatten an element. The limits were enforced when its whole record was decoded."""
     found: dict[str, list[Value]] = {}
@@ -117,9 +142,9 @@ def attributes_of(element: Document) -> dict[str, tuple[Value, ...]]:
 
 
 def element_events(event: Event, path: str) -> list[Event]:
-    """Return each element at a path as an event of its own."""
+    """Return each element at a path as an event of its own, with the time of the whole event."""
     elements = (element for value in fields_at(event.document(), path) for element in elements_of(value))
-    return [Event(attributes_of(element), source=element) for element in elements]
+    return [Event(attributes_of(element), time=event.time, source=element) for element in elements]
 
 
 def is_below(name: str, prefix: str) -> bool:

@@ -88,15 +88,15 @@ def keyword_words(keyword: str, ignore_accents: bool = False) -> tuple[str, ...]
     return tuple(split_words(words.unaccent(keyword) if ignore_accents else keyword)) or (_NO_WORD,)
 
 
-def keyword_problem(keyword: str) -> str | None:
+def keyword_problem(keyword: str, analyser: str | None = None) -> str | None:
     """Return why a keyword is invalid, with the remedy, or None if it is valid.
 
     Signs at either end are rejected, because dropping them would make ``c++`` match every ``c``.
     """
-    found = split_words(keyword)
+    found = split_words(keyword, analyser)
     if not found:
         return "has no word; a word must contain a letter or a digit"
-    if _Default.analyser == "whole" or found == [keyword.lower()] or words.is_bounded_by_words(keyword):
+    if (analyser or _Default.analyser) == "whole" or found == [keyword.lower()] or words.is_bounded_by_words(keyword):
         return None
     bare = " ".join(found)
     if keyword.endswith("*"):

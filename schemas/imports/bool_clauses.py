@@ -55,8 +55,8 @@ def to_expression(query: Query, path: str, minimum: Any = None, depth: int = 0) 
 
 
 def any_of(args: Iterable[Expression]) -> Expression:
-    """Return the disjunction of the arguments that can be true."""
-    return combine(Or, [arg for arg in args if arg != Or(())])
+    """Return the flat disjunction of the arguments."""
+    return combine(Or, [inner for arg in args for inner in (arg.args if isinstance(arg, Or) else (arg,))])
 
 
 def boost_query(query: Query, factor: float) -> Query:

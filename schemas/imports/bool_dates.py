@@ -9,6 +9,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from tocsin.schemas.expression import And, Attribute, Derive, Expression, NotIn, Or, Range
+from tocsin.schemas.functions.derived import USE_AGE
 from tocsin.schemas.functions.instants import find_zone, format_instant, parse_instant, to_datetime
 from tocsin.schemas.imports.bool_mappings import Field
 from tocsin.schemas.imports.parts import TypeMismatch, combine, expect_string, unsupported_error
@@ -156,7 +157,8 @@ def _instant(bound: Value, formats: list[str], zone: tzinfo, round_up: bool, pat
 def check_absolute(bound: Value, path: str) -> None:
     """Reject date math: a subscription is converted once, so ``now`` would stand still."""
     if isinstance(bound, str) and re.match(r"now(?:$|[-+][0-9]*[yMwdhHms](?![a-z])|/)|[-0-9].*\|\|", bound):
-        raise unsupported_error('date math ("now", "||") is not supported; use an absolute time', path)
+        remedy = USE_AGE if bound.startswith("now") else "use an absolute time"
+        raise unsupported_error(f'date math ("now", "||") is not supported; {remedy}', path)
 
 
 def _pattern(name: str, path: str) -> re.Pattern[str]:

@@ -7,14 +7,20 @@ from typing import Final
 
 import regex
 
-from tocsin.schemas.expression import And, Contains, Expression, Keywords, StartsWith
+from tocsin.schemas.expression import And, Contains, Expression, Keywords, Near, Or, StartsWith
 from tocsin.schemas.functions.texts import split_words
 from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query, any_of
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
 from tocsin.schemas.imports.bool_values import as_text, equals_any, guess_kind, note_two_readings, unquote
-from tocsin.schemas.imports.parts import combine, text_leaf, unsupported_error
+from tocsin.schemas.imports.parts import TypeMismatch, combine, text_leaf, unsupported_error
 from tocsin.schemas.limits import describe_value
+from tocsin.schemas.validation.record_leaves import MAX_DISTANCE
 from tocsin.schemas.values import Value
+
+_POSITION_GAP: Final = 100
+"""The default number of positions that Elasticsearch leaves between two values of a field."""
+
+_MAX_SLOPPY_WORDS: Final = 32
 
 _PICTOGRAPH: Final = r"\p{Extended_Pictographic}\p{Emoji_Modifier}?"
 _EMOJI: Final = regex.compile(rf"({_PICTOGRAPH}(?:\ufe0f?\u200d{_PICTOGRAPH})*+|\p{{Regional_Indicator}}{{2}})")
@@ -37,7 +43,9 @@ class TextSearch:
     occur
         Whether a text's terms are all required, or optional.
     is_analysed
-        Whether the query asks for the standard analyser, which then also splits a text for a keyword field.
+        Whether the query asks for the standard analyser, which then splits a text for a field of any type.
+    is_lenient
+        Whether a part that does not suit the type of a field matches nothing there, instead of being an error.
     is_typed
         Whether the query can tell the number 5 from the string "5". A query string cannot.
     """
@@ -46,6 +54,7 @@ class TextSearch:
     context: Context
     occur: Occur = "should"
     is_analysed: bool = False
+    is_lenient: bool = False
     is_typed: bool = True
 
     def match(self, field: Field, value: Value, prefix: bool = False) -> Query | None:
@@ -65,8 +74,10 @@ class TextSearch:
         if prefix:
             check_kind(field, ("text",), self.path)
         terms = self.analyse(field, value)
-        if terms is None or (len(terms) > 1 and field.kind not in (None, "text")):  # which has no positions
+        if terms is None:
             return self.whole_value(field, value)
+        if len(terms) > 1 and field.kind not in (None, "text"):  # only text has positions
+            return Or(()) if self.is_lenient else self.whole_value(field, value)
         if len(terms) == 1:
             return self.prefix(field, terms[0]) if prefix else self.term(field, terms[0], value)
         words = [term for term in terms if not _EMOJI.fullmatch(term)]
@@ -83,11 +94,11 @@ class TextSearch:
         if field.kind == "keyword" and not self.is_analysed:
             return text.split() if field.options.get("split_queries_on_whitespace") in (True, "true") else None
         guessed = guess_kind(value) if field.kind is None else None
-        if field.kind not in (None, "text", "keyword") or guessed in ("date", "ip"):
+        if (field.kind not in (None, "text") and not self.is_analysed) or guessed in ("date", "ip"):
             return None
         if guessed and self.is_typed:
             note_two_readings(field, value, guessed, self.path, self.context)
-        if field.kind != "keyword":
+        if field.kind in (None, "text"):
             check_terms(text, self.path, self.context)
         pieces = enumerate(_EMOJI.split(text))
         return [term for place, piece in pieces for term in ([piece] if place % 2 else split_words(piece))]
@@ -106,15 +117,41 @@ class TextSearch:
 
     def prefix(self, field: Field, term: str) -> Expression:
         """Return the test for a term that begins with the given one."""
+        check_kind(field, ("keyword", "text"), self.path)
         terms = (field if field.kind else field._replace(kind="text")).terms
         return text_leaf(StartsWith, terms, field.normalise(term), False)
 
     def whole_value(self, field: Field, value: Value) -> Expression:
         """Return the test for a value that is not analysed."""
-        return equals_any(field, [value], None, self.path, self.context)
+        if self.is_lenient and field.kind == "date" and value == "now":  # a word, not date math
+            return Or(())
+        try:
+            return equals_any(field, [value], None, self.path, self.context)
+        except TypeMismatch:
+            if not self.is_lenient:
+                raise
+            return Or(())
 
     def _sloppy_phrase(self, field: Field, words: list[str], slop: int, prefix: bool) -> Expression:
-        raise unsupported_error("slop is not supported; remove it", self.path)
+        """Convert a phrase whose words may move ``slop`` positions. Swapping two words takes two moves."""
+        gap = field.options.get("position_increment_gap", _POSITION_GAP)
+        if not isinstance(gap, int) or slop >= min(gap, MAX_DISTANCE):
+            raise unsupported_error(
+                f"with a slop of {slop:,}, a phrase can span two values of {field.label}, but Tocsin searches one at a "
+                f"time; use a slop below the position_increment_gap ({describe_value(gap)}) and {MAX_DISTANCE:,}",
+                self.path,
+            )
+        if len(words) > (_MAX_SLOPPY_WORDS if slop == 1 else 2):
+            raise unsupported_error(
+                f"slop is supported for two words, and a slop of 1 for up to {_MAX_SLOPPY_WORDS}; shorten the phrase, "
+                "or write a filter such as text has 'red alert' within 3 words of 'storm'",
+                self.path,
+            )
+        parts = [((" ".join(words[:cut]),), (" ".join(words[cut:]),)) for cut in range(1, len(words))]
+        tests = [Near(field.attribute, *part, slop, ordered=True, second_prefix=prefix) for part in parts]
+        if slop >= 2:
+            tests.append(Near(field.attribute, *parts[0][::-1], slop - 2, ordered=True, first_prefix=prefix))
+        return combine(Or, tests)
 
     def _check_name(self, field: Field, text: str) -> None:
         """Warn about a text such as web-01, which is more likely a keyword than several words."""

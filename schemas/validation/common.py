@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import FIELDS, Attribute, Derive, Range, Version
+from tocsin.schemas.expression import COUNT, FIELDS, Attribute, Derive, Range, Version
 from tocsin.schemas.functions.derived import check_function
 from tocsin.schemas.limits import (
     Limits,
@@ -50,7 +50,13 @@ def _check_functions(attribute: Attribute, path: str) -> tuple[str, str]:
                 f"functions are nested more than {MAX_DERIVE_DEPTH} deep; use fewer",
                 path,
             )
-        if attribute.function != FIELDS:
+        if attribute.function == COUNT and (attribute.args or not isinstance(attribute.of, str)):
+            raise ValidationError(
+                "derive.position",
+                f'"{COUNT}" takes only the name of an array, as in {COUNT}(tags); apply other functions to its result',
+                path,
+            )
+        if attribute.function not in (FIELDS, COUNT):
             check_function(attribute.function, attribute.args, path)
         elif attribute.args or not isinstance(attribute.of, str):
             raise ValidationError(

@@ -25,6 +25,9 @@ INSTRUCTIONS_PER_UNIT: Final = 500
 PARTIAL_MATCH_COST: Final = 10
 """The cost of each partial match that a pattern keeps alive; see `tocsin.schemas.validation.partial_matches`."""
 
+KEYWORD_CHARACTERS_PER_UNIT: Final = 1000
+"""The total length of a proximity predicate's keywords that costs one more unit."""
+
 _INSTRUCTIONS_PER_PARTIAL_MATCH: Final = 16
 """Assumed for a pattern that cannot be analysed. It is the ratio of ``.*[a-m].{500}x``."""
 
@@ -129,11 +132,13 @@ class CostMeter:
             return _nested(node)
         if not self._is_new(node if isinstance(node, Derive) else id(node)):
             return []
-        self.upper_bound += 1
+        keywords = node.first + node.second if isinstance(node, nodes.Near) else ()
+        units = 1 + sum(map(len, keywords)) // KEYWORD_CHARACTERS_PER_UNIT
+        self.upper_bound += units
         if isinstance(node, Derive):
-            self._functions += 1
+            self._functions += units
         else:
-            self._others += 1
+            self._others += units
         return _nested(node)
 
     def _charge_pattern(self, leaf: Matches | Glob) -> None:

@@ -27,6 +27,7 @@ from tocsin.schemas.expression import (
     Within,
 )
 from tocsin.schemas.functions.addresses import network_bounds, parse_network
+from tocsin.schemas.functions.derived import USE_AGE
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.functions.texts import fold, glob_ignoring_case, glob_regex, keyword_problem
@@ -167,6 +168,8 @@ def _check_bound(bound: Any, name: str) -> None:
 
 
 def _check_time(bound: Any, name: str) -> None:
+    if isinstance(bound, str) and bound.lower().startswith("now"):
+        raise ValidationError("range.time", f"{describe_value(bound)} is not a valid time; {USE_AGE}", f".{name}")
     if not isinstance(bound, str) or parse_instant(bound) is None:
         raise ValidationError(
             "range.time",

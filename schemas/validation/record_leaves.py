@@ -5,9 +5,13 @@ from __future__ import annotations
 import math
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import AtLeast, Compare, GeoBox, GeoDistance, RecordLeaf
+from tocsin.schemas.expression import AtLeast, Compare, Distinct, GeoBox, GeoDistance, Near, RecordLeaf
+from tocsin.schemas.functions.texts import keyword_problem
 from tocsin.schemas.limits import Limits, format_number
-from tocsin.schemas.validation.common import check_attribute, check_number
+from tocsin.schemas.validation.common import check_attribute, check_list, check_number
+
+MAX_DISTANCE = 1000
+"""The most words that a proximity predicate can allow between its keywords."""
 
 
 def check_record_leaf(leaf: RecordLeaf, limits: Limits) -> None:
@@ -23,10 +27,30 @@ def check_record_leaf(leaf: RecordLeaf, limits: Limits) -> None:
     elif isinstance(leaf, Compare):
         check_attribute(leaf.attribute, limits)
         check_attribute(leaf.other, limits, ".other")
+    elif isinstance(leaf, Near):
+        _check_near(leaf, limits)
     else:
         _check_name(leaf.attribute, limits, ".attribute")
+        if isinstance(leaf, Distinct):
+            _check_name(leaf.other, limits, ".other")
         if isinstance(leaf, GeoDistance | GeoBox):
             _check_shape(leaf, limits)
+
+
+def _check_near(leaf: Near, limits: Limits) -> None:
+    check_attribute(leaf.attribute, limits)
+    for path, keywords in ((".first", leaf.first), (".second", leaf.second)):
+        check_list(keywords, limits, path, "word", 'split it into several predicates joined by "or"')
+        for index, keyword in enumerate(keywords):
+            if (problem := keyword_problem(keyword, "words")) is not None:
+                raise ValidationError("keywords.token", f"{keyword!r:.60} {problem}", f"{path}[{index}]")
+    if type(leaf.distance) is not int or not 0 <= leaf.distance <= MAX_DISTANCE:
+        raise ValidationError(
+            "keywords.distance",
+            f"the distance is {format_number(leaf.distance)} words; use an integer from 0 to {MAX_DISTANCE:,}, or "
+            '"has all" for any distance',
+            ".distance",
+        )
 
 
 def _check_name(name: object, limits: Limits, path: str) -> None:

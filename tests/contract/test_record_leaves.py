@@ -12,7 +12,7 @@ import pytest
 
 from tests.contract.support import BLOCK, ENGINES, agree, expected, expressible, numbered, opened, rows
 from tests.fuzz.draw_records import RecordDraw
-from tests.schemas.filters.test_docs_examples import examples
+from tests.schemas.filters.test_docs_examples import event_of, examples
 from tocsin import Matcher
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.side_indexes import nested, truths
@@ -36,7 +36,7 @@ def event(**record):
 def documented():
     """Return the filters and the events of the language reference."""
     found = list(examples())
-    events = [decode_event(text.encode()) for _, pairs in found for _, text in pairs]
+    events = [event_of(text) for _, pairs in found for _, text in pairs]
     return numbered(parse_filter(text) for text, _ in found), events
 
 

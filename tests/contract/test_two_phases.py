@@ -28,6 +28,7 @@ RECORD = {"t": "one two", "n": 7, "m": 7, "items": [{"x": 1, "y": 2}], "p": [13.
 EXPENSIVE = (
     *("t contains 'two'", "t matches '[a-z ]+'", "t has 'two'", "n % 2 = 1", "substring(t, 5) = 'two'", "* = 7"),
     *("any items where (x = 1 and y = 2)", "p within 1 km of (52.5, 13.4)", "n = field(m)", "items.* = 2"),
+    *("count(items) = 1", "items is distinct from field(p)", "t has 'one' within 0 words of 'two'"),
     "at least 2 of (n = 7, m = 7, a = 1, b = 1, c = 1, d = 1, e = 1)",
 )
 CHEAP = (
@@ -92,6 +93,10 @@ def test_all_fields_are_decoded_at_once_only_if_every_event_needs_them():
                 {"type": "Point", "coordinates": [2, 1]},
             )
         ),
+        ("count(a) = 4 and count(b) = 0 and count(c.d) = 2", {"a": [1, 1, None, [2, 3]], "c": [{"d": {}}, {"d": [1]}]}),
+        ("a is distinct from field(b) and a is not distinct from field(c)", {"a": [1, 2], "b": [2, 1], "c": [1.0, 2]}),
+        ("any a where (count(x) > field(y) and age(at, 'days') > 1)", {"a": {"x": [1, 1], "y": 1, "at": "2001-01-01"}}),
+        ("t has 'c' within 1 words of 'a'", {"t": ["a", "a b c"]}),
         ("k = 1 and * = 'x'", {"k": 1, "deep": {"er": "x"}}),
     ],
 )

@@ -24,10 +24,11 @@ from tocsin.index.decoding.projection import EVERYTHING, Projection
 from tocsin.index.decoding.scanners import JSON_SCANNER, Scanner, avro_scanner
 from tocsin.index.events.block_arrays import ARRAY, END, NULL, OBJECT, UNKNOWN
 from tocsin.index.events.event_block import NO_TIME, EventBlock
+from tocsin.index.events.record_structure import count_column, find_distinct
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.functions.structure import Paths, items_of
+from tocsin.schemas.functions.structure import Paths, are_distinct, count_items, fields_at, items_of
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Event
 
@@ -63,6 +64,7 @@ PROJECTIONS = (
     Projection(frozenset(["a", "b.c", "é", "c.a.b", ".a", "when", "price", "next.next.a"])),
     Projection(frozenset(["b", "a.b"]), frozenset(["c", "a.b", "next"])),
     Projection(frozenset(["a", "a.b", "b.c", "c"]), paths=frozenset(["a", "a.b", "b", "c.a", "é", "next.next", ""])),
+    Projection(frozenset(["when", "price"]), paths=frozenset(["when", "price"])),
 )
 TIGHT = Limits(depth=3, attribute_length=5, list_length=4, record_bytes=200)
 
@@ -232,6 +234,7 @@ def compare(
             assert got == wanted, f"{values[row]!r:.300} gives {got!r:.300} instead of {wanted!r:.300}"
         _check_columns(block)
         _check_nodes(block, projection)
+        _check_counts_and_differences(block, [path for path in sorted(block.paths) if path in projection])
         assert repr(block.documents) == repr(expected.documents)
         scanned = min(scanned, int(builder.is_scanned.sum()))
     return len(valid), scanned
@@ -259,6 +262,16 @@ def _check_nodes(block: EventBlock, projection: Projection) -> None:
         wanted = [(path, NULL if item is None else OBJECT if isinstance(item, dict) else 0) for path, item in items]
         got = Counter((name, kind) for name, kind in nodes if name in block.paths and kind not in (ARRAY, END))
         assert got == Counter((name, kind) for name, kind in wanted if kind or name in projection), f"{document!r:.300}"
+
+
+def _check_counts_and_differences(block: EventBlock, paths: list[str]) -> None:
+    fields = {path: [fields_at(document, path) for document in block.documents] for path in paths}
+    for path, other in zip(paths, paths[1:] + paths[:1], strict=True) if block.size else ():
+        column = count_column(block, path)
+        counts = [sum(map(count_items, found)) for found in fields[path]]
+        assert column.numbers.content[column.entries.place].tolist() == counts, path
+        distinct = list(map(are_distinct, fields[path], fields[other]))
+        assert find_distinct(block, np.arange(block.size), path, other).tolist() == distinct, (path, other)
 
 
 def _check_columns(block: EventBlock) -> None:

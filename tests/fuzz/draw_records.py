@@ -11,12 +11,14 @@ from tests.fuzz.draw import ATTRIBUTES, Draw
 from tests.support.strategies import WEIGHTS
 from tocsin.schemas.codecs.flatten import flatten
 from tocsin.schemas.expression import (
+    COUNT,
     FIELDS,
     SELF,
     AtLeast,
     Attribute,
     Compare,
     Derive,
+    Distinct,
     Element,
     ExplicitNull,
     Expression,
@@ -24,6 +26,7 @@ from tocsin.schemas.expression import (
     GeoDistance,
     IsObject,
     Leaf,
+    Near,
     Not,
     Relation,
 )
@@ -31,18 +34,21 @@ from tocsin.schemas.limits import DEFAULT_LIMITS
 from tocsin.schemas.records import Event
 
 PATHS = ("a", "o", "o", "o.o", "o.a", "geo", "p")
-RELATIONS: tuple[Relation, ...] = ("eq", "lt", "le", "gt", "ge")
+RELATIONS: tuple[Relation, ...] = ("eq", "lt", "le", "gt", "ge", "starts_with", "ends_with", "contains")
 LATITUDES = (-90, -89.9, -30, 0, 0.001, 1, 2, 60, 89.99, 90)
 LONGITUDES = (-180, -179.9, -45, 0, 0.001, 1, 2, 90, 179.99, 180)
 METERS = (0.01, 200, 15_000, 300_000, 9_000_000, 21_000_000)
-READABLE = ("2.5", " 3", "1e3", "2026-05-01 10:00", "20260501T0800Z", 1_777_622_400, 1_777_622_400_000)
+READABLE = ("2.5", " 3", "1e3", "2026-05-01 10:00", "20260501T0800Z", "2026-05", 1_777_622_400, 1_777_622_400_000)
 CALLS = (
     *(
         (name, ())
         for name in ("to_number", "to_number", "to_time", "from_epoch_seconds", "from_epoch_millis", "weekday")
     ),
     *((name, (zone,)) for name in ("to_time", "hour", "weekday") for zone in ("Europe/Berlin", "-11:00")),
+    *(("week", ()), ("period_start", ()), ("age", ()), ("age", ("days",))),
 )
+WORDS = ("red", "Red", "redder", "fox", "café", "cafe", "7", "地")
+EVENT_TIMES = (0, 1_777_622_400_000_000, 1_777_622_400_000_001, 1_777_795_200_000_000)
 MAX_EVENTS = 130
 """The oracle is slow on nested records."""
 
@@ -61,7 +67,9 @@ class RecordDraw(Draw):
         record = self._object(0)
         attributes = flatten(record, DEFAULT_LIMITS)
         weights = {n: tuple(self._one(WEIGHTS) for _ in values) for n, values in attributes.items() if self._odds(0.2)}
-        return msgspec.structs.replace(super()._event(), attributes=attributes, weights=weights, source=record)
+        event = super()._event()
+        time = self._one(EVENT_TIMES) if self._odds(0.5) else event.time
+        return msgspec.structs.replace(event, attributes=attributes, weights=weights, time=time, source=record)
 
     def _object(self, depth: int) -> dict[str, Any]:
         fields = {name: self._field(self._scalar) for name in (*ATTRIBUTES, "o.a") if self._odds(0.55)}
@@ -69,6 +77,12 @@ class RecordDraw(Draw):
             fields["o"] = self._field(lambda: self._object(depth + 1))
         if self._odds(0.6):
             fields["p"] = self._field(self._point)
+        if self._odds(0.6):
+            fields["t"] = self._field(lambda: self._words(1, 4, 9))
+        if self._odds(0.4):
+            fields["at"] = self._field(lambda: self._one(("2026-05-01T08:00:00Z", "2026-05-02", "1970-01-01")))
+        if self._odds(0.3):
+            fields["copy"] = fields.get(self._one(PATHS))
         return fields
 
     def _field(self, make: Callable[[], Any]) -> Any:
@@ -80,6 +94,9 @@ class RecordDraw(Draw):
     def _scalar(self) -> Any:
         return self._one(READABLE) if self._odds(0.15) else self._value()
 
+    def _words(self, *lengths: int) -> str:
+        return self._one((" ", ", ")).join(self._one(WORDS) for _ in range(self._one(lengths)))
+
     def _point(self) -> Any:
         lat, lon = self._one(LATITUDES), self._one(LONGITUDES)
         return self._one(({"lat": lat, "lon": lon}, {"lat": lat, "lon": lon}, [lon, lat], f"{lat},{lon}"))
@@ -87,6 +104,10 @@ class RecordDraw(Draw):
     def _attribute(self, depth: int = 0) -> Attribute:
         if self._odds(0.1):
             return Derive(FIELDS, self._one(("", "o", "geo")))
+        if self._odds(0.08):
+            return Derive(COUNT, self._one((*PATHS, "t")))
+        if self._odds(0.08):
+            return Derive("age", "at", self._one(((), ("hours",), ("days",))))
         if depth < 2 and self._odds(0.15):
             function, args = self._one(CALLS)
             return Derive(function, self._attribute(depth + 1), args)
@@ -102,12 +123,20 @@ class RecordDraw(Draw):
             lambda: ExplicitNull(self._one(PATHS)),
             lambda: IsObject(self._one(PATHS)),
             lambda: Compare(self._attribute(), self._one(RELATIONS), self._attribute()),
+            lambda: Distinct(self._one(PATHS), self._one((*PATHS, *["copy"] * 5))),
+            self._near,
+            self._near,
             lambda: GeoDistance(place, self._one(LATITUDES), west, self._one(METERS), longitude),
             lambda: GeoBox(place, south, west, north, east, longitude),
         ]
         if self._depth < 2:
             kinds += [lambda: Element(self._one(PATHS), self._inner()), self._at_least] * 2
         return self._one(kinds)()
+
+    def _near(self) -> Near:
+        first, second = (tuple(self._words(1, 1, 2) for _ in range(self._one((1, 1, 3)))) for _ in range(2))
+        attribute = self._one(("t", "t", "o.t", Derive("upper", "t"), Derive(FIELDS, ""), self._attribute()))
+        return Near(attribute, first, second, self._one((0, 1, 3, 1000)), *(self._odds(0.3) for _ in range(4)))
 
     def _at_least(self) -> AtLeast:
         args = [self._inner() for _ in range(self._one((1, 3, 4, 8)))]

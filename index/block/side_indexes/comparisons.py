@@ -7,15 +7,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.side_indexes.evaluator import Evaluator
+from tocsin.index.block.side_indexes.evaluator import Evaluator, projection_of, triggers_of
 from tocsin.index.block.side_indexes.truths import Truths, on_candidates
 from tocsin.index.contract.arrays import Int64s
 from tocsin.index.events.any_field import with_fields
 from tocsin.index.events.derivations import families
 from tocsin.index.events.derived_block import extend_block
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.events.projection import Projection
-from tocsin.index.logic.attribute_names import fields_prefix, parse_derivation
+from tocsin.index.logic.attribute_names import parse_derivation
+from tocsin.index.text.spans import KIND_BYTES
 from tocsin.schemas.expression import Relation
 from tocsin.schemas.values import value_key
 
@@ -24,6 +24,11 @@ Comparison = tuple[str, Relation, str, int]
 
 _TYPES = "bns"
 """The kinds of `tocsin.schemas.values.value_key`, in their order."""
+
+
+_END = b"\xff"
+_ENDS = {"starts_with": (_END, b""), "ends_with": (b"", _END), "contains": (b"", b"")}
+"""UTF-8 lacks this byte. Between an event's strings, it turns prefixes and suffixes into substrings."""
 
 
 class _Values(NamedTuple):
@@ -41,22 +46,25 @@ class ComparisonTests:
         self._comparisons = comparisons
         self._names = {name for left, _, right, _ in comparisons for name in (left, right)}
         self._derived = families(name for name in self._names if parse_derivation(name) is not None)
-        bases = {name: name if (derived := parse_derivation(name)) is None else derived.base for name in self._names}
-        self._prefixes = frozenset(prefix for name in self._names if (prefix := fields_prefix(name)) is not None)
+        reads = projection_of(self._names)
+        self._prefixes = reads.prefixes
         self.evaluator = Evaluator(
             on_candidates(self.find, self._prefixes),
             [row for _, _, _, row in comparisons],
-            triggers=None if self._prefixes else {bases[left] for left, _, _, _ in comparisons},
-            reads=Projection(frozenset(bases.values()), self._prefixes),
+            triggers=None if self._prefixes else triggers_of(left for left, _, _, _ in comparisons),
+            reads=reads,
             reads_documents=bool(self._prefixes),
         )
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""
         block = with_fields(block, self._prefixes) if self._prefixes else block
-        values = self._ranked(extend_block(block, self._derived) if self._derived else block)
+        block = extend_block(block, self._derived) if self._derived else block
+        values = self._ranked(block)
         for left, relation, right, row in self._comparisons:
-            if left in values and right in values:
+            if relation in _ENDS:
+                truths.add(_containing(_texts(block, left), relation, _texts(block, right)), row)
+            elif left in values and right in values:
                 truths.add(_related(values[left], relation, values[right], block.size), row)
 
     def _ranked(self, block: EventBlock) -> dict[str, _Values]:
@@ -74,6 +82,24 @@ class ComparisonTests:
         start = np.searchsorted(block.term_attribute[term], np.arange(len(block.attributes) + 1))
         slices = {name: slice(start[place], start[place + 1]) for name, place in places.items()}
         return {name: _Values(event[own], kind[term[own]], rank[term[own]]) for name, own in slices.items()}
+
+
+def _texts(block: EventBlock, name: str) -> dict[int, list[bytes]]:
+    """Return the strings of an attribute by event."""
+    is_own = (block.term_attribute == block.attribute_place.get(name, -1)) & block.is_text
+    entries = np.flatnonzero(is_own[block.term])
+    texts: dict[int, list[bytes]] = {}
+    for event, term in zip(block.entry_event[entries].tolist(), block.term[entries].tolist(), strict=True):
+        texts.setdefault(event, []).append(block.keys[term][KIND_BYTES:])
+    return texts
+
+
+def _containing(left: dict[int, list[bytes]], relation: Relation, right: dict[int, list[bytes]]) -> Int64s:
+    """Return the events in which a string on the left starts with, ends with or contains one on the right."""
+    before, after = _ENDS[relation]
+    joined = ((event, _END.join((b"", *left[event], b""))) for event in left.keys() & right.keys())
+    found = [event for event, text in joined if any(before + part + after in text for part in right[event])]
+    return np.array(found, np.int64)
 
 
 def _related(left: _Values, relation: Relation, right: _Values, events: int) -> Int64s:

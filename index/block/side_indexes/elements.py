@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 from numba import config
@@ -68,7 +69,8 @@ class ElementTests:
                     owners.append(event)
                     elements.append(Event({PATH: (path,), **attributes_of(element)}, source=element))
         if elements:
-            self._match(EventBlock.from_events(elements), np.array(owners, np.int32), results)
+            owner = np.array(owners, np.int32)
+            self._match(replace(EventBlock.from_events(elements), time=block.time[owner]), owner, results)
 
     def _match_nodes(self, block: EventBlock, events: Int64s, results: Results) -> Int64s:
         """Match the elements of the events whose structure is known, and return the other events."""
@@ -86,7 +88,7 @@ class ElementTests:
             if count >= 0:
                 break
             entries = self._allocate(4 * len(entries.name))
-        elements = encode_block(entries, _NO_TOPS, 0, np.zeros(count, np.int64), paths=self._inner.paths)
+        elements = encode_block(entries, _NO_TOPS, 0, block.time[owner[:count]], paths=self._inner.paths)
         if len(entries.name) <= _KEPT_ENTRIES:
             self._pool.append(entries)
         if count:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import NamedTuple, Protocol
 
 from tocsin.index.columns.byte_rows import ByteRows
@@ -10,6 +10,7 @@ from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.events.column import Entries
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
+from tocsin.index.logic.attribute_names import base_name, count_path, fields_prefix, is_computed
 
 
 class Results(Protocol):
@@ -53,3 +54,17 @@ class Evaluator(NamedTuple):
     triggers: Collection[str] | None = None
     reads: Projection = Projection()
     reads_documents: bool = False
+
+
+def projection_of(names: Iterable[str]) -> Projection:
+    """Return what is needed to compute the attributes with these canonical names."""
+    bases = set(map(base_name, names))
+    paths = frozenset(path for base in bases if (path := count_path(base)) is not None)
+    prefixes = frozenset(prefix for base in bases if (prefix := fields_prefix(base)) is not None)
+    return Projection(paths.union(base for base in bases if not is_computed(base)), prefixes, paths)
+
+
+def triggers_of(names: Iterable[str]) -> set[str] | None:
+    """Return the `Evaluator.triggers` for the events that can have one of these attributes."""
+    bases = set(map(base_name, names))
+    return None if any(map(is_computed, bases)) else bases

@@ -15,7 +15,7 @@ import numpy as np
 
 from tocsin.index.block.side_indexes.comparisons import Comparison, ComparisonTests
 from tocsin.index.block.side_indexes.elements import ElementTests
-from tocsin.index.block.side_indexes.evaluator import Evaluator
+from tocsin.index.block.side_indexes.evaluator import Evaluator, Results
 from tocsin.index.block.side_indexes.nested import (
     Build,
     CountTests,
@@ -26,14 +26,27 @@ from tocsin.index.block.side_indexes.nested import (
     put_below,
 )
 from tocsin.index.block.side_indexes.points import Source
+from tocsin.index.block.side_indexes.proximity import ProximityTests, joined_name, proximity_arrays
 from tocsin.index.block.side_indexes.shapes import ShapeTests, shape_arrays
 from tocsin.index.block.side_indexes.truths import Truths, on_candidates
-from tocsin.index.contract.arrays import Arrays
+from tocsin.index.contract.arrays import Arrays, Int64s
 from tocsin.index.contract.engine import Parts
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
+from tocsin.index.events.record_structure import find_distinct
 from tocsin.index.logic.attribute_names import attribute_name, fields_prefix
-from tocsin.schemas.expression import AtLeast, Compare, Element, ExplicitNull, GeoBox, GeoDistance, IsObject, RecordLeaf
+from tocsin.schemas.expression import (
+    AtLeast,
+    Compare,
+    Distinct,
+    Element,
+    ExplicitNull,
+    GeoBox,
+    GeoDistance,
+    IsObject,
+    Near,
+    RecordLeaf,
+)
 from tocsin.schemas.functions.structure import Paths, items_of
 
 PLAN = "side_plan"
@@ -42,7 +55,7 @@ PLAN = "side_plan"
 Kind = TypeVar("Kind")
 
 
-class Plan(msgspec.Struct, forbid_unknown_fields=True):
+class Plan(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     """What a segment needs to know about events beyond their attributes.
 
     Attributes
@@ -55,6 +68,10 @@ class Plan(msgspec.Struct, forbid_unknown_fields=True):
         The predicate id of each path's ``explicit_null`` and ``is_object``.
     comparisons
         The ``compare`` predicates.
+    differences
+        The two paths and the predicate id of each ``distinct`` predicate.
+    texts
+        The attributes that ``near`` predicates search.
     """
 
     fields: list[str]
@@ -63,6 +80,8 @@ class Plan(msgspec.Struct, forbid_unknown_fields=True):
     nulls: dict[str, int]
     objects: dict[str, int]
     comparisons: list[Comparison]
+    differences: list[tuple[str, str, int]] = []
+    texts: list[str] = []
 
 
 _decode_plan = msgspec.msgpack.Decoder(Plan).decode
@@ -80,7 +99,7 @@ def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Iterable[str], bui
     build
         Builds a nested index.
     """
-    elements, counts = _of_kind(leaves, Element), _of_kind(leaves, AtLeast)
+    elements, counts, near = _of_kind(leaves, Element), _of_kind(leaves, AtLeast), _of_kind(leaves, Near)
     shapes: dict[int, GeoDistance | GeoBox] = {**_of_kind(leaves, GeoDistance), **_of_kind(leaves, GeoBox)}
     comparisons: list[Comparison] = [
         (attribute_name(leaf.attribute), leaf.relation, attribute_name(leaf.other), row)
@@ -94,6 +113,8 @@ def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Iterable[str], bui
         {leaf.attribute: row for row, leaf in _of_kind(leaves, ExplicitNull).items()},
         {leaf.attribute: row for row, leaf in _of_kind(leaves, IsObject).items()},
         comparisons,
+        [(leaf.attribute, leaf.other, row) for row, leaf in _of_kind(leaves, Distinct).items()],
+        sorted(set(map(joined_name, near.values()))),
     )
     if not leaves and not plan.fields:
         return {}
@@ -104,6 +125,8 @@ def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Iterable[str], bui
         arrays |= put_below(count_arrays(list(counts.values()), list(counts), build), "counts")
     if shapes:
         arrays |= put_below(shape_arrays(list(shapes.values()), list(shapes), plan.points), "shapes")
+    if near:
+        arrays |= put_below(proximity_arrays(list(near.values()), list(near), plan.texts, build), "near")
     return arrays
 
 
@@ -131,10 +154,22 @@ class SideIndexes:
             self.evaluators.append(ShapeTests(parts_below(parts, "shapes"), plan.points).evaluator)
         if plan.comparisons:
             self.evaluators.append(ComparisonTests(plan.comparisons).evaluator)
+        if plan.texts:
+            self.evaluators.append(ProximityTests(parts_below(parts, "near"), plan.texts, open_).evaluator)
+        self.evaluators += [_of_difference(*difference) for difference in plan.differences]
         if paths := frozenset([*plan.nulls, *plan.objects]):  # the kernel finds them if the structure is known
             run = on_candidates(partial(_find_nulls_and_objects, plan, Paths(paths)))
             rows = [*plan.nulls.values(), *plan.objects.values()]
             self.evaluators.append(Evaluator(run, rows, triggers=(), reads=Projection(paths=paths)))
+
+
+def _of_difference(path: str, other: str, row: int) -> Evaluator:
+    def run(block: EventBlock, events: Int64s, results: Results) -> None:
+        true = events[find_distinct(block, events, path, other)].astype(np.int32)
+        results.add_truths(true, np.arange(len(true) + 1), np.full(len(true), row, np.int32))
+
+    paths = frozenset((path, other))
+    return Evaluator(run, [row], triggers=paths, reads=Projection(paths, paths=paths), reads_documents=True)
 
 
 def _find_nulls_and_objects(plan: Plan, paths: Paths, block: EventBlock, truths: Truths) -> None:

@@ -7,7 +7,7 @@ from functools import partial
 
 import numpy as np
 
-from tocsin.index.block.side_indexes.evaluator import Evaluator, Results
+from tocsin.index.block.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.value_rows import number_rows
 from tocsin.index.contract.arrays import Int32s, Int64s
@@ -60,11 +60,8 @@ class DerivedAttributes:
 
 
 def _of_family(family: Family, ordinals: Mapping[str, int]) -> Evaluator:
-    base: Family | str = family
-    while isinstance(base, Family):
-        base = base.source
-    run = partial(_run_family, family, _ordinals_of(family, ordinals))
-    return Evaluator(run, attributes=family.names, triggers=[base], reads=Projection(frozenset([base])))
+    run, one = partial(_run_family, family, _ordinals_of(family, ordinals)), family.names[:1]
+    return Evaluator(run, attributes=family.names, triggers=triggers_of(one), reads=projection_of(one))
 
 
 def _of_fields(ordinals: Mapping[str, int]) -> Evaluator:

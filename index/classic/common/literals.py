@@ -13,7 +13,7 @@ from typing import NamedTuple
 from tocsin.index.block.predicates.vocabulary import OneOf, ValueList, Vocabulary
 from tocsin.index.classic.common.unsupported import unsupported
 from tocsin.index.events.event_block import TIME_ATTRIBUTE
-from tocsin.index.logic.attribute_names import attribute_name, fields_prefix
+from tocsin.index.logic.attribute_names import attribute_name, base_attribute, is_computed
 from tocsin.index.logic.normal_form import can_score
 from tocsin.schemas.expression import Exists, Expression, In, Not, NotExists, NotIn, Range
 from tocsin.schemas.records import Subscription
@@ -99,7 +99,7 @@ class LiteralReader:
 
 def _check_attribute(leaf: Expression) -> None:
     attribute = getattr(leaf, "attribute", "")
-    if not isinstance(attribute, str) and fields_prefix(attribute_name(attribute)) is not None:
+    if not isinstance(attribute, str) and is_computed(base_attribute(attribute)):
         raise _UnsupportedLeaf(leaf)
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from tocsin.schemas.expression import And, Expression, Or
-from tocsin.schemas.imports.bool_clauses import Boosted, Query, to_expression
+from tocsin.schemas.imports.bool_clauses import Boosted, Occur, Query, to_expression
 from tocsin.schemas.imports.bool_mappings import Context
 from tocsin.schemas.imports.bool_options import get_choice, get_slop, has_analyzer
 from tocsin.schemas.imports.bool_texts import TextSearch
@@ -68,12 +68,13 @@ def _read_search(options: Options, operator: str, path: str, context: Context) -
     else:
         names = dict(_read_field(written, path) for written in fields or context.default_fields)
     is_required = get_choice(options, operator, ("and", "or"), "or", path) == "and"
+    is_lenient = get_flag(options, "lenient", path) if "lenient" in options else "*" in names
+    occur: Occur = "must" if is_required else "should"
     return Search(
-        TextSearch(path, context, "must" if is_required else "should", has_analyzer(options, path), is_typed=False),
+        TextSearch(path, context, occur, has_analyzer(options, path), is_lenient, is_typed=False),
         names,
         is_one_field="default_field" in options or (not fields and "*" in names),
         type=get_choice(options, "type", TYPES, TYPES[0], path),
-        is_lenient=get_flag(options, "lenient", path) if "lenient" in options else "*" in names,
         analyses_prefix=get_flag(options, "analyze_wildcard", path),
         time_zone=expect_string(options["time_zone"], path) if "time_zone" in options else None,
     )

@@ -50,8 +50,6 @@ class Search:
         One of `TYPES`.
     slop
         The slop of a phrase that has none of its own.
-    is_lenient
-        Whether a part that does not suit the type of a field matches nothing there, instead of being an error.
     analyses_prefix
         Whether a prefix is split into terms (``analyze_wildcard``).
     time_zone
@@ -63,7 +61,6 @@ class Search:
     is_one_field: bool = False
     type: str = "best_fields"
     slop: int = 0
-    is_lenient: bool = False
     analyses_prefix: bool = False
     time_zone: str | None = None
     _tests: Iterator[int] = field(default_factory=count)
@@ -81,8 +78,6 @@ class Search:
             return self._across_fields(value, minimum)
 
         def convert(field: Field, texts: TextSearch) -> Query | None:
-            if value == "now" and field.kind == "date" and self.is_lenient:  # a word, not date math
-                return Or(())
             query = texts.match(field, value, self.type == "bool_prefix")
             if field.is_below and isinstance(query, list) and (texts.occur == "must" or minimum is not None):
                 texts.context.note_ambiguity(
@@ -148,7 +143,7 @@ class Search:
         try:
             query = convert(target.field, target.texts)
         except TypeMismatch:
-            if not self.is_lenient:
+            if not self.texts.is_lenient:
                 raise
             query = Or(())
         self._charge(len(query) if isinstance(query, list) else 1)
@@ -217,6 +212,12 @@ class Search:
     def _pattern(self, name: str, field: Field, texts: TextSearch, of_value: str, of_word: str) -> Expression:
         """Convert a pattern for whole values and for words. A field without a mapping is tested in both ways."""
         build, _ = LEAVES[name]
+        if field.kind == "keyword" and texts.is_analysed and (of_value != of_word or self.analyses_prefix):
+            texts.context.note_ambiguity(
+                f"the pattern {describe_value(of_value)} is tested on the keyword field {field.label} as it is, but "
+                "Elasticsearch may apply the query's analyzer to it; remove the analyzer",
+                texts.path,
+            )
         if field.kind is not None:
             return build(field, {"value": of_word if field.kind == "text" else of_value}, texts.path, texts.context)
         texts.context.note_ambiguity(
@@ -248,7 +249,7 @@ class Search:
                 texts.path,
             )
         ends = {name: getattr(test, name) for name in written}
-        return Or(()) if self.is_lenient and not is_ordered(ends) else test
+        return Or(()) if self.texts.is_lenient and not is_ordered(ends) else test
 
 
 def _fold_literal(text: str) -> str:

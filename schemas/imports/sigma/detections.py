@@ -29,6 +29,7 @@ from tocsin.schemas.expression import (
     NotIn,
     Or,
     Range,
+    Relation,
     StartsWith,
 )
 from tocsin.schemas.filters.like import literal_glob
@@ -40,6 +41,12 @@ _ANY_FIELD: Final = Derive(FIELDS, "")
 _ANY_TEXT: Final = types.SpecialChars.WILDCARD_MULTI
 _WILDCARDS: Final = {_ANY_TEXT: "*", types.SpecialChars.WILDCARD_SINGLE: "?"}
 _BOUNDS: Final = {"GT": "gt", "GTE": "ge", "LT": "lt", "LTE": "le"}
+_RELATIONS: Final[dict[tuple[bool, bool], Relation]] = {
+    (False, False): "eq",
+    (True, False): "starts_with",
+    (False, True): "ends_with",
+    (True, True): "contains",
+}
 
 
 def convert_detection(rule: SigmaRule) -> Expression:
@@ -125,15 +132,11 @@ def _tests(field: str, value: types.SigmaType) -> Iterator[Expression]:
         case types.SigmaExists():
             present = Or((Exists(field), ExplicitNull(field), IsObject(field)))
             yield present if value.exists else Not(present)
-        case types.SigmaFieldReference() if value.starts_with or value.ends_with:
-            raise unsupported_error(
-                f"{field!r:.60} is searched for the value of {value.field!r:.60}, but two fields can be compared only "
-                "as a whole; remove contains, startswith or endswith",
-                "",
-            )
         case types.SigmaFieldReference():
-            yield Compare(Derive("lower", field), "eq", Derive("lower", value.field))
-            yield Compare(field, "eq", value.field)
+            relation = _RELATIONS[value.starts_with, value.ends_with]
+            yield Compare(Derive("lower", field), relation, Derive("lower", value.field))
+            if relation == "eq":  # for numbers and booleans
+                yield Compare(field, relation, value.field)
         case _:
             yield from _value_tests(field, value)
 

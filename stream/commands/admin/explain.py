@@ -11,6 +11,7 @@ import typer
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.open_index import (
     IndexOption,
+    TimeOption,
     VersionOption,
     event_time,
     open_snapshot,
@@ -54,13 +55,7 @@ def explain(
         typer.Argument(metavar="EVENT.json", show_default=False, help="File with one event; - for stdin."),
     ] = None,
     limit: Annotated[int, typer.Option(min=1, metavar="N", help="Number of near misses to explain.")] = 3,
-    time: Annotated[
-        str | None,
-        typer.Option(
-            metavar="TIME",
-            help="Event time for the validity check: RFC 3339, or a date for midnight UTC. Default: now.",
-        ),
-    ] = None,
+    time: TimeOption = None,
     json: JsonOption = False,
     index: IndexOption = None,
     version: VersionOption = None,

@@ -9,6 +9,7 @@ import typer
 
 from tocsin.stream.commands.client.imported import imported_record, print_warning
 from tocsin.stream.commands.client.terms import TermWeightsOption, weigh_subscription
+from tocsin.stream.commands.support.open_index import TimeOption, event_time
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     ModeOption,
@@ -50,6 +51,7 @@ def check(
     overrides: SetOption = None,
     term_weights: TermWeightsOption = None,
     records: RecordsOption = None,
+    time: TimeOption = None,
 ) -> None:
     """Test whether a filter matches an event and print the score. Needs no broker.
 
@@ -63,7 +65,7 @@ def check(
     from tocsin.index.reference.oracle import as_score, match_subscription
     from tocsin.stream.commands.support.inputs.reader import read_event
 
-    event = read_event(event_file, settings.limits, records=records)
+    event = read_event(event_file, settings.limits, event_time(time), records)
     warn_if_constant(subscription)
     points = match_subscription(subscription, event)
     typer.echo("no match" if points is None else f"match, score {format_score(as_score(points))}")

@@ -31,6 +31,14 @@ IndexOption = Annotated[
     str | None,
     typer.Option("--index", metavar="DIR", help="Index directory or object store URL. Default: job.index_dir."),
 ]
+TimeOption = Annotated[
+    str | None,
+    typer.Option(
+        "--time",
+        metavar="TIME",
+        help="Event time for ages and validity periods: RFC 3339, or a date for midnight UTC. Default: now.",
+    ),
+]
 VersionOption = Annotated[
     int | None,
     typer.Option("--at-version", min=1, metavar="N", help="Index version to read. Default: the latest."),

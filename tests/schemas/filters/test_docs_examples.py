@@ -12,9 +12,11 @@ import pytest
 from tocsin.index.reference import oracle
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import FIELDS, And, Derive, Expression, Leaf, Not, Or
+from tocsin.schemas.expression import COUNT, FIELDS, And, Derive, Expression, Leaf, Not, Or
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions.derived import PUBLIC_FUNCTIONS
+from tocsin.schemas.functions.instants import parse_instant
+from tocsin.schemas.records import Event
 
 PAGE = (Path(__file__).parents[3] / "docs" / "filters.md").read_text(encoding="utf-8")
 
@@ -31,6 +33,12 @@ def examples() -> Iterator[tuple[str, list[tuple[str, str]]]]:
         yield text, list(zip(rest[::2], rest[1::2], strict=True))
 
 
+def event_of(text: str) -> Event:
+    """Decode an event of the page, with the time that the page states."""
+    (time,) = re.findall(r"on this page have the time `(.*?)`", PAGE)
+    return decode_event(text.encode(), parse_instant(time))
+
+
 def verdicts() -> list[Any]:
     return [
         pytest.param(text, expected, event, id=f"{' '.join(text.split())[:40]} {expected} {event.strip()}")
@@ -41,7 +49,7 @@ def verdicts() -> list[Any]:
 
 @pytest.mark.parametrize(("text", "expected", "event"), verdicts())
 def test_an_example_matches_and_scores_as_documented(text: str, expected: str, event: str) -> None:
-    expression, decoded = parse_filter(text), decode_event(event.encode())
+    expression, decoded = parse_filter(text), event_of(event)
     assert oracle.matches(expression, decoded) == (expected != "does not match")
     if expected not in ("matches", "does not match"):
         score = float(expected.removeprefix("matches with score "))
@@ -69,7 +77,7 @@ def test_the_page_shows_a_match_and_a_miss_of_every_leaf() -> None:
     for text, pairs in examples():
         for leaf in nodes(parse_filter(text)):
             for _, event in pairs if isinstance(leaf, get_args(Leaf)) else ():
-                seen[type(leaf), oracle.matches(leaf, decode_event(event.encode()))] = True
+                seen[type(leaf), oracle.matches(leaf, event_of(event))] = True
     assert seen.keys() == {(kind, truth) for kind in get_args(Leaf) for truth in (True, False)}
 
 
@@ -82,7 +90,7 @@ def functions(leaf: Expression) -> Iterator[str]:
 
 def test_the_page_shows_every_function() -> None:
     shown = {name for text, _ in examples() for leaf in nodes(parse_filter(text)) for name in functions(leaf)}
-    assert shown == {*PUBLIC_FUNCTIONS, FIELDS}
+    assert shown == {*PUBLIC_FUNCTIONS, COUNT, FIELDS}
     table = PAGE.split("| function | input |")[1].split("\n\n")[0]
     written = {"add": "a + n", "subtract": "a - n", "multiply": "a * n", "divide": "a / n"}
     for name in PUBLIC_FUNCTIONS:

@@ -89,8 +89,7 @@ UNSUPPORTED = [
     ("x is 'a'", 6, 'compare a value with "="'),
     ("x is not 5", 10, 'compare a value with "!="'),
     ("x is equal to 5", 6, 'compare a value with "="'),
-    ("x is distinct from 5", 6, 'compare a value with "!="'),
-    ("x is not distinct from 5", 10, 'compare a value with "="'),
+    ("x is not equal 5", 10, 'compare a value with "!="'),
     ("x is in ('a')", 6, 'remove it before "in"'),
     ("x is not like 'a'", 10, 'remove it before "like"'),
     ("x is > 5", 6, 'remove it before ">"'),
@@ -98,7 +97,7 @@ UNSUPPORTED = [
     ("x = 1 xor y = 2", 7, "(x and not y) or (y and not x)"),
     ("x = 5 mod 2", 7, "arithmetic on values is not supported"),
     ("x contains none ('a')", 12, '"all" and a list'),
-    ("x > interval '1 day'", 5, 'unexpected "interval" before a string; remove it'),
+    ("x > interval '1 day'", 5, "test the age relative to the event's own time"),
     ("x = date('2026-05-01')", 5, "without parentheses"),
     ("x between 1 to 2", 13, 'two bounds joined by "and"'),
     ("x between 1, 2", 12, 'two bounds joined by "and"'),
@@ -158,7 +157,7 @@ UNSUPPORTED = [
     ("x doesn't contain 'a'", 3, "name not contains 'x'"),
     ("x > 5 and < 9", 11, "repeat the attribute, or write a range as 60 < delay <= 120"),
     ("x = 5 or = 9", 10, "repeat the attribute"),
-    ("count(*) > 5", 1, 'unknown function "count"'),
+    ("sum(*) > 5", 1, 'unknown function "sum"'),
     ("x = 1 order by y", 7, 'remove "order" and the text after it'),
 ]
 

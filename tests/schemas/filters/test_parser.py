@@ -268,7 +268,7 @@ def test_keywords_are_case_insensitive() -> None:
         and any a where (at least 1 of (a is object, a is explicit null, a > field(b), a within box (1, 2, 3, 4)))
         and a in cidr '::/0' and a contains all of ('x') and a within (true) and a equals (false) and a matches 'x'
         and a starts with 'x' ignore case and a ends with 'x' and a glob 'x' and a ilike 'x' and a like 'x' escape '!'
-        and a has prefix 'x' ignore accents
+        and a has prefix 'x' ignore accents and a has 'x' within 1 words before 'y' and a is distinct from 1
         and a has none of ('x') and substring(a from 1 for 2) mod 2 = 1 and a version > '1' and a > time '2026-01-01'"""
     assert words <= set(re.findall("[a-z]+", text))
     assert parse_filter(re.sub("[b-z]{2}", lambda found: found[0].upper(), text)) == parse_filter(text)

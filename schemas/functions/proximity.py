@@ -1,0 +1,55 @@
+"""The keywords of a proximity predicate, and their distance in a text. Both are in words, under either analyser."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from tocsin.schemas.expression import Near
+from tocsin.schemas.functions import words
+
+
+class Side(NamedTuple):
+    """The words of each distinct keyword on one side, and whether the last word of each is the beginning of a word."""
+
+    keywords: tuple[tuple[str, ...], ...]
+    prefix: bool
+
+    def spans(self, text: Sequence[str]) -> list[tuple[int, int]]:
+        """Return the position of the first word of each occurrence, and the position after its last word."""
+        return [
+            (start, start + len(keyword))
+            for keyword in self.keywords
+            for start, last in enumerate(text[len(keyword) - 1 :])
+            if (last.startswith(keyword[-1]) if self.prefix else last == keyword[-1])
+            and tuple(text[start : start + len(keyword) - 1]) == keyword[:-1]
+        ]
+
+
+def sides_of(leaf: Near) -> tuple[Side, Side]:
+    """Return the first and the second side. A keyword without words, which validation rejects, is left out."""
+
+    def side(keywords: Sequence[str], prefix: bool) -> Side:
+        return Side(tuple(dict.fromkeys(filter(None, (words_of(leaf, keyword) for keyword in keywords)))), prefix)
+
+    return side(leaf.first, leaf.first_prefix), side(leaf.second, leaf.second_prefix)
+
+
+def words_of(leaf: Near, text: str) -> tuple[str, ...]:
+    """Return the words of a text as the leaf sees them."""
+    return tuple(words.split(words.unaccent(text) if leaf.ignore_accents else text))
+
+
+def smallest_gap(leaf: Near, text: str) -> int | None:
+    """Return the fewest words between a keyword of each side, or None if no two occur in an allowed order."""
+    found = words_of(leaf, text)
+    first, second = (side.spans(found) for side in sides_of(leaf))
+    gaps = _gaps(first, second) + ([] if leaf.ordered else _gaps(second, first))
+    return min(gaps, default=None)
+
+
+def _gaps(earlier: list[tuple[int, int]], later: list[tuple[int, int]]) -> list[int]:
+    """Return the gap before each later occurrence that has an earlier one."""
+    ends = sorted(end for _, end in earlier)
+    return [start - ends[place - 1] for start, _ in later if (place := bisect_right(ends, start))]
