@@ -59,7 +59,8 @@ def test_explain_shows_the_values_that_a_predicate_on_a_function_sees(plain_even
     assert result.stdout.splitlines()[1:] == [
         "  true   dep_delay % 10 = 5  (dep_delay % 10: 5)",
         "  false  length(carrier) > 2  (length(carrier): 2)",
-        "         hint: carrier is an array, and length counts the characters of each item, not the items",
+        "         hint: carrier is an array, and length counts the characters of each item; "
+        "count(carrier) counts the items",
         "  false  lower(gate) = 'a'  (lower(gate): absent)",
     ]
 
