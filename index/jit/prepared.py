@@ -10,11 +10,15 @@ from typing import NamedTuple, TypeVar, cast
 
 import numpy as np
 from numba import config, typeof
+from numba._dispatcher import compute_fingerprint
 
-from tocsin.index.jit.bundles import prepared_class, write_image
+from tocsin.index.jit.bundles import Prepared, prepared_class, write_image
 from tocsin.index.jit.kernel import kernel
 
 Fields = TypeVar("Fields", bound=NamedTuple)
+
+_classes: dict[tuple[type, bytes], type[Prepared]] = {}
+"""By the dispatcher's own key for an argument. Finding a bundle's type in Python takes longer than opening a segment."""
 
 
 def prepared(value: Fields) -> Fields:
@@ -24,9 +28,11 @@ def prepared(value: Fields) -> Fields:
     """
     if config.DISABLE_JIT:  # type: ignore[attr-defined]
         return value
-    image = np.zeros(_write(value, np.zeros(0, np.uint8)), np.uint8)
+    key = type(value), compute_fingerprint(value)
+    if (kind := _classes.get(key)) is None:
+        kind = _classes[key] = prepared_class(typeof(value), _write(value, np.zeros(0, np.uint8)))
+    image = np.zeros(kind.numpy_type.itemsize, np.uint8)
     _write(value, image)
-    kind = prepared_class(typeof(value), len(image))
     result = image.view(kind.numpy_type, kind)
     vars(result).update(value._asdict())
     return cast(Fields, result)
