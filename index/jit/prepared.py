@@ -18,7 +18,7 @@ from tocsin.index.jit.kernel import kernel
 Fields = TypeVar("Fields", bound=NamedTuple)
 
 _classes: dict[tuple[type, bytes], type[Prepared]] = {}
-"""By the dispatcher's own key for an argument. Finding a bundle's type in Python takes longer than opening a segment."""
+"""By the dispatcher's own key for an argument, because finding a bundle's type in Python is slow."""
 
 
 def prepared(value: Fields) -> Fields:
