@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Sequence
+from time import monotonic
 
 import msgspec
 
@@ -39,19 +41,29 @@ class PolicyPreview(msgspec.Struct, frozen=True):
 
 
 def preview_policy(
-    subscription: Subscription, events: Sequence[Event], history: History, preview: Preview
+    subscription: Subscription, events: Sequence[Event], history: History, preview: Preview, seconds: float = math.inf
 ) -> PolicyPreview:
-    """Apply a subscription's policy to the events that ``preview`` has evaluated. Its validity period is ignored."""
-    oracle = AlertOracle()
+    """Apply a subscription's policy to the events that ``preview`` has evaluated. Its validity period is ignored.
+
+    After ``seconds`` the period ends early. The clock then stays behind, as it does while the job has a backlog.
+    """
+    oracle, deadline = AlertOracle(), monotonic() + seconds
     oracle.put(msgspec.structs.replace(subscription, not_before=None, not_after=None))
-    times = {at: time for at, time in history.times.items() if at < preview.events}
-    alerts = [alert for at, time in times.items() for alert in oracle.process(events[at], time=time)]
-    alerts += oracle.advance(history.clock)
+    times: dict[int, int] = {}
+    alerts = []
+    for at, time in history.times.items():
+        if at < preview.events:
+            if times and monotonic() >= deadline:
+                break
+            times[at] = time
+            alerts += oracle.process(events[at], time=time)
+    else:
+        alerts += oracle.advance(history.clock)
     statuses = Counter(alert.status for alert in alerts)
     return PolicyPreview(
         events=len(times),
         matches=len(times.keys() & preview.scores.keys()),
-        seconds=(max(times.values(), default=0) - min(times.values(), default=0)) / 1e6,
+        seconds=(max(times.values(), default=0) - next(iter(times.values()), 0)) / 1e6,
         firing=statuses["firing"],
         silent=statuses["silent"],
         resolved=statuses["resolved"],

@@ -49,7 +49,7 @@ def report_preview(subscription: Subscription, sample: Sample, shown: int, secon
     for problem in () if policy is None else find_policy_problems(policy, sample.events[: preview.events]):
         problems.setdefault(problem.attribute, problem)
     if policy is not None and sample.history is not None:
-        alerts = preview_policy(subscription, sample.events, sample.history, preview)
+        alerts = preview_policy(subscription, sample.events, sample.history, preview, seconds / 3)
     core = constant_core(subscription.expression) if subscription.mode == "all" else None
     best = heapq.nlargest(shown, preview.scores.items(), key=lambda pair: pair[1])
     tested = tested_attributes(subscription.expression)

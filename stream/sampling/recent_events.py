@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import heapq
+import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator
+from itertools import dropwhile
 from operator import itemgetter
 from time import time_ns
 from typing import NamedTuple
@@ -70,7 +72,8 @@ def sample_of_topic(settings: Settings, size: int) -> Sample:
     ranges = _latest(retained, size)
     records = sorted(_read(settings, ranges), key=lambda record: (record.timestamp()[1], record.offset()), reverse=True)
     sample, valid = _decode(settings, records)
-    return sample._replace(history=_history(valid, {key for key in ranges if ranges[key] != retained[key]}, now))
+    truncated = [key for key in ranges if ranges[key] != retained[key]]
+    return sample._replace(history=_history(valid, _period_start(records, truncated, now), now))
 
 
 def read_event_at(settings: Settings, topic: str, partition: int, offset: int) -> Event | None:
@@ -91,17 +94,32 @@ def _latest(retained: Ranges, size: int) -> Ranges:
     return ranges
 
 
-def _history(records: list[Message], truncated: Collection[PartitionKey], now: int) -> History:
-    """Order a sample's records. The partitions in ``truncated`` have older records too."""
+def _period_start(records: list[Message], truncated: Collection[PartitionKey], now: int) -> float:
+    """Return the time from which the records cover all partitions. Those in ``truncated`` have older records too.
+
+    A partition is covered from its first record, valid or not. Its earliest time could be that of a late event.
+    """
+    backwards = sorted(records, key=lambda record: record.offset() or 0, reverse=True)
+    first = {_partition_of(record): _time_of(record, now) for record in backwards}
+    return max((first.get(key, math.inf) for key in truncated), default=0)
+
+
+def _history(records: list[Message], start: float, now: int) -> History:
+    """Merge the valid records as the job does, and begin where the merge reaches ``start``."""
     partitions: dict[PartitionKey, list[tuple[int, int]]] = defaultdict(list)
     for at, record in sorted(enumerate(records), key=lambda pair: pair[1].offset() or 0):
-        time = record.timestamp()[1] * 1000
-        partitions[record.topic() or "", record.partition() or 0].append(
-            (at, time if 0 <= time <= now + MAX_AHEAD else now)
-        )
-    start = max((min(time for _, time in partitions[key]) for key in partitions if key in truncated), default=0)
+        partitions[_partition_of(record)].append((at, _time_of(record, now)))
     merged = heapq.merge(*(partitions[key] for key in sorted(partitions)), key=itemgetter(1))
-    return History({at: time for at, time in merged if time >= start}, now - GRACE)
+    return History(dict(dropwhile(lambda pair: pair[1] < start, merged)), now - GRACE)
+
+
+def _partition_of(record: Message) -> PartitionKey:
+    return record.topic() or "", record.partition() or 0
+
+
+def _time_of(record: Message, now: int) -> int:
+    time = record.timestamp()[1] * 1000
+    return time if 0 <= time <= now + MAX_AHEAD else now
 
 
 def _retained(settings: Settings) -> Ranges:
