@@ -32,8 +32,9 @@ class ChangeWriter:
         self._unapplied: dict[bytes, tuple[int, Definition | None]] = {}
 
     def ids(self) -> Iterable[bytes]:
-        """Return the ids in the log. Only the first comparison asks, and nothing is unapplied then."""
-        return self._stage.state.ids()
+        """Return the ids in the log."""
+        applied = set(self._stage.state.ids())  # in one step, because the stage may add and remove some
+        return [id_ for id_ in applied | self._unapplied.keys() if self.get(id_) is not None]
 
     def get(self, id_: bytes) -> Definition | None:
         """Return the log's subscription with this id, or None."""

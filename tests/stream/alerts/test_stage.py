@@ -251,6 +251,10 @@ def test_neither_matching_nor_an_idle_job_depends_on_a_stage_or_an_index_that_is
         job.publish(0, {"x": 1})
         job.run.batch()
     assert job.run.metric("tocsin_alerts_total", status="firing") == 1
+    for changes, ids in (({"t": COOLDOWN}, {b"s", b"t"}), ({"t": None}, {b"s"})):
+        job.subscribe(changes)
+        job.run.feed.record_changes(job.run.prepared.progress.version)
+        assert set(job.run.feed._writer.ids()) == ids, "a full comparison sees the unapplied changes"
     resumed.set()
     assert [offset for _, _, offset, _ in statuses(job)] == [0, 1, 3, 5]
     job.subscribe({"s": None})
