@@ -77,8 +77,12 @@ def read_as_json(record: Message) -> bytes:
 
 def format_alert(alert: AlertDetails) -> str:
     """Return an alert's status and key, such as ``firing host=a``."""
-    key = (f"{name}={','.join(map(str, values)) or '(absent)'}" for name, values in alert.key.items())
+    key = (f"{name}={','.join(map(_format_value, values)) or '(absent)'}" for name, values in alert.key.items())
     return " ".join((alert.status, *key))
+
+
+def _format_value(value: object) -> str:
+    return value if isinstance(value, str) and value else msgspec.json.encode(value).decode()
 
 
 def decode_matches(value: bytes | None) -> list[Notification] | None:

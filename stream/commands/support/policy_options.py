@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from tocsin.stream.commands.support.options import print_message, read_argument, require_utf8
+from tocsin.stream.commands.support.options import print_message, print_warning, read_argument, require_utf8
 
 if TYPE_CHECKING:
     from tocsin.schemas.records import Subscription
@@ -42,6 +42,9 @@ def read_policy(alert: str | None, **options: str | int | list[str] | None) -> d
     given = {name.rstrip("_"): one for name, one in options.items() if one is not None and one is not False}
     for name, one in given.items():
         require_utf8("".join(one) if isinstance(one, list) else str(one), f"the value of --{name}")
+    for name in per if isinstance(per := given.get("per"), list) else ():
+        if "," in name:
+            print_warning(f"--per reads {name!r:.80} as one attribute; for several, repeat --per")
     if alert is None:
         return given or None
     import msgspec
@@ -55,7 +58,7 @@ def read_policy(alert: str | None, **options: str | int | list[str] | None) -> d
 
 def with_policy(record: dict[str, Any], policy: dict[str, Any] | None) -> dict[str, Any]:
     """Add the result of `read_policy` to the fields of a subscription record."""
-    if policy is not None and "alert" in record:
+    if policy is not None and bytes(record.get("alert", b"null")) != b"null":
         raise typer.BadParameter("the record has an alert policy, so omit the policy options", param_hint="FILTER")
     return record if policy is None else record | {"alert": policy}
 

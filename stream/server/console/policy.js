@@ -44,5 +44,6 @@ export function formatPolicy(policy) {
 }
 
 export function formatKey(key) {
-  return Object.entries(key).map(([name, values]) => `${name}=${values.map(String).join(",") || "(absent)"}`).join(" ");
+  const format = (value) => String(value) || '""';
+  return Object.entries(key).map(([name, values]) => `${name}=${values.map(format).join(",") || "(absent)"}`).join(" ");
 }

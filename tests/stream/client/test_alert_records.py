@@ -10,6 +10,8 @@ from tests.support.stream.served import served
 from tocsin import Client
 from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, AvroNotificationEncoder, notification_as_json
+from tocsin.schemas.records import AlertDetails
+from tocsin.stream.client.streams import format_alert
 from tocsin.stream.server import policy_schema
 from tocsin.stream.workers.record_headers import copied_headers
 
@@ -47,3 +49,8 @@ def test_no_other_header_passes_for_an_alert():
 
 def test_the_api_page_describes_every_option_of_a_policy():
     assert policy_schema.AlertPolicy.__struct_encode_fields__ == AlertPolicy.__struct_encode_fields__
+
+
+def test_an_empty_text_in_a_key_is_not_shown_as_absent():
+    alert = AlertDetails({"a": [""], "b": [], "c": [True, None, 1.5, "x"]}, "firing")
+    assert format_alert(alert) == 'firing a="" b=(absent) c=true,null,1.5,x'

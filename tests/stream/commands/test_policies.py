@@ -1,6 +1,7 @@
 """Alert policies in the commands: writing, lookups, export, previews and the tools that only match."""
 
 import json
+import math
 import time
 from pathlib import Path
 
@@ -10,7 +11,11 @@ import tocsin as library
 from tests.support.stream import index_commands
 from tests.support.stream.console import in_process
 from tests.support.stream.indexing import Indexing
+from tocsin.index.tools.preview import preview_filter
+from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.stream.counts.store import CountStore
+from tocsin.stream.sampling.policy_preview import preview_policy
+from tocsin.stream.sampling.recent_events import History
 
 HOT = {"per": ["host"], "on_change": True, "for": "5m", "resolved": True}
 PATTERN = json.dumps({"event_pattern": {"a": [1]}, "alert": {"cooldown": "1m"}})
@@ -29,6 +34,7 @@ NO_BROKER = "--set=kafka.bootstrap_servers=127.0.0.1:1"
             {"count": 3, "within": "1m", "distinct": "port", "cooldown": "forever"},
         ),
         (PATTERN.replace(" ", ""), {"cooldown": "1m"}),
+        ('{"event_pattern":{"a":[1]},"alert":null} --cooldown 1m', {"cooldown": "1m"}),
     ],
 )
 def test_subscribe_takes_a_policy_as_options_or_json(tocsin, arguments, policy):
@@ -164,3 +170,30 @@ def test_the_gaps_of_a_sample_are_no_silence(fresh, publish):
     publish((1, 0, "a", 95), *((0, minute, "a", 95) for minute in range(60)))
     found = alerts(fresh, "--silence", "10m", "--sample", "5")
     assert (found["events"], found["silent"]) == (4, 0)
+
+
+def test_a_late_event_neither_stretches_the_period_of_a_sample_nor_is_left_out(fresh, publish):
+    minutes = (*range(58), 0, 58, 59)
+    publish((1, 10, "a", 95), (1, 30, "a", 95), *((0, minute, "a", 95) for minute in minutes))
+    found = alerts(fresh, "--silence", "10m", "--sample", "6")
+    assert (found["events"], found["seconds"], found["silent"]) == (4, 120, 0)
+
+
+def test_a_partition_whose_sampled_records_are_invalid_still_limits_the_period(fresh, publish):
+    publish((1, 0, "a", 95), *((0, minute, "a", 95 if minute < 58 else "") for minute in range(60)))
+    found = alerts(fresh, "--silence", "10m", "--sample", "3")
+    assert (found["events"], found["silent"]) == (0, 0)
+
+
+def test_a_policy_that_outlasts_the_time_limit_is_previewed_on_a_shorter_period():
+    subscription = decode_subscription("s", b'{"filter": "a = 1", "alert": {"silence": "1s"}}')
+    events, history = [decode_event(b'{"a": 1}')] * 2, History({1: 0, 0: 10**7}, 10**9)
+    preview = preview_filter(subscription, events)
+    whole, cut = (preview_policy(subscription, events, history, preview, seconds) for seconds in (math.inf, 0))
+    assert [(one.events, one.matches, one.seconds, one.silent) for one in (whole, cut)] == [(2, 2, 10, 2), (1, 1, 0, 0)]
+
+
+@pytest.mark.parametrize(("per", "is_warned"), [(["host,zone"], True), (["host", "zone"], False)])
+def test_subscribe_warns_of_a_list_in_one_per(tocsin, per, is_warned):
+    result = tocsin("subscribe", "with-policy", "a = 1", "--on-change", *(f"--per={name}" for name in per))
+    assert (result.returncode, "repeat --per" in result.stderr) == (0, is_warned)
