@@ -7,6 +7,7 @@ the AND of their trees. Any other pattern, and all errors, fall back to the full
 
 from __future__ import annotations
 
+import marshal
 from functools import cache
 from typing import Any, NamedTuple
 
@@ -22,13 +23,13 @@ from tocsin.schemas.limits import Limits
 from tocsin.schemas.validation.check import measure_expression
 from tocsin.schemas.validation.cost import CostMeter
 
-CACHE_SIZE = 2**16
-"""The maximum number of cached fields. The cache is cleared when it is full."""
+CACHE_BYTES = 2**26
+"""The limit on the estimated memory of the cached fields. The cache is cleared when it is full."""
 
-MAX_FIELD_BYTES = 256
-"""Longer fields are not cached, which bounds the cache's memory."""
+MAX_FIELD_BYTES = 1024
+"""Fields with a longer key are not cached, so that a few of them cannot displace all others."""
 
-_encode = msgspec.msgpack.Encoder().encode
+_MARSHAL_VERSION = 2  # later versions depend on which objects are shared or interned
 _decode = msgspec.json.Decoder().decode
 
 
@@ -50,6 +51,7 @@ class PatternCache:
         self._limits = limits
         self._dialect: Dialect = dialect
         self._known: dict[bytes, _Field] = {}
+        self._bytes = 0
 
     def convert(self, pattern: dict[str, Any]) -> tuple[Expression, float] | None:
         """Return a pattern's validated tree and the sum of its weight magnitudes, or None to fall back."""
@@ -59,7 +61,8 @@ class PatternCache:
         limits, leaves, magnitude, cost, repeated = self._limits, 0, 0.0, 0.0, 0
         try:
             for item in pattern.items():
-                key = _encode(item)
+                # Not MessagePack, which encodes Avro's decimals, dates and UUIDs like strings.
+                key = marshal.dumps(item, _MARSHAL_VERSION)
                 field = self._known.get(key) or self._convert_field(key, *item)
                 leaves += field.leaves
                 magnitude += field.magnitude
@@ -68,7 +71,7 @@ class PatternCache:
                 if field.step in trees or leaves > limits.leaves or cost > limits.cost or repeated > MAX_REPEATED:
                     return None
                 trees[field.step] = field.tree
-        except (ValidationError, OverflowError, UnicodeEncodeError, RecursionError):
+        except (ValidationError, ValueError, RecursionError):
             return None
         return combine(And, tuple(trees.values())), magnitude
 
@@ -79,8 +82,10 @@ class PatternCache:
             leaves, magnitude = measure_expression(And((tree,)), self._limits)  # at its depth in the pattern
         field = _Field(tree, name.partition(".")[0], leaves, magnitude, meter.upper_bound, builder.repeated)
         if len(key) <= MAX_FIELD_BYTES:
-            if len(self._known) >= CACHE_SIZE:
-                self._known.clear()
+            size = 256 + 8 * len(key) + 128 * leaves  # a null takes one byte of the key, but a whole node
+            if self._bytes + size > CACHE_BYTES:
+                self._known, self._bytes = {}, 0
+            self._bytes += size
             self._known[key] = field
         return field
 
