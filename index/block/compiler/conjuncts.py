@@ -51,7 +51,7 @@ class ConjunctReader:
         for arg in expression.args:
             try:
                 key = _encode(arg)  # not the node itself, because Python has 1 == True
-            except (OverflowError, UnicodeEncodeError, RecursionError):
+            except (TypeError, OverflowError, UnicodeEncodeError, RecursionError):  # TypeError: NumPy's scalars
                 return None
             conjunct = self._known.get(key) or self._add(key, arg)
             if not seen.isdisjoint(conjunct.attributes):

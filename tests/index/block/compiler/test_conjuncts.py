@@ -15,6 +15,8 @@ def conjuncts(name):
     return [
         In(name, (1,)),
         In(name, (True,)),
+        In(name, (1.0, "1"), (2.0, -0.5)),
+        Or((In(name, (1,), (3.0,)), In(f"{name}2", (2,), (0.25,)))),
         NotExists(name),
         StartsWith(name, "x"),
         Or((And((Exists(name), Not(Within(name, ("x",))))), ExplicitNull(name))),
@@ -33,7 +35,14 @@ def test_the_segment_is_the_same(monkeypatch):
     np.testing.assert_equal(parts, build_parts(population))
 
 
+def test_values_may_be_subclasses_of_float_and_str():
+    def build(*values):
+        return build_parts([Subscription("s", And((In("a", values), StartsWith("b", "x"))))])
+
+    np.testing.assert_equal(build(np.float64(1.5), np.str_("x")), build(1.5, "x"))
+
+
 def test_clauses_share_the_nodes_of_an_equal_argument():
     reader = ClauseReader()
-    (first,), (second,) = (reader.clauses(Subscription("s", And((In("a", (n,)), conjuncts("b")[4])))) for n in (1, 2))
+    (first,), (second,) = (reader.clauses(Subscription("s", And((In("a", (n,)), conjuncts("b")[6])))) for n in (1, 2))
     assert first.args[1] is second.args[1]
