@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from tests.contract.support import agree
+from tests.contract.support import agree, numbered
 from tocsin.index.engines import engine_named
 from tocsin.schemas.expression import And, In, NotIn, Or, Range
 from tocsin.schemas.records import Event, Subscription
@@ -23,6 +23,26 @@ def test_a_rare_attribute_leads_although_another_has_several_lists(name, has_ran
     event = Event({"a": (1,), "b": (1,), "rare": (7,), "n": (62,) if has_range else (61, 62, 63)})
     counters = agree(engine_named(name), [contract(i) for i in range(2000)], [event]).counters
     assert counters.read < counters.entries / 50
+
+
+def test_scores_and_top_k_with_several_values_of_every_attribute(name):
+    rng = random.Random(2)
+
+    def leaf():
+        attribute, values = rng.choice("abcd"), tuple(rng.sample(range(6), 2))
+        weighted = In(attribute, values, tuple(rng.choices((-1.0, 0.5, 3.0), k=2)))
+        return rng.choice((weighted, In(attribute, values), NotIn(attribute, values), Range(attribute, ge=values[0])))
+
+    def part():
+        return Or((leaf(), leaf())) if rng.random() < 0.2 else leaf()
+
+    def event():
+        values = {attribute: tuple(rng.sample(range(6), rng.randint(1, 4))) for attribute in rng.sample("abcd", 3)}
+        return Event(values, top=rng.choice((None, 1, 3)))
+
+    for size in (3, 10, 30, 100):  # in small segments, the capacities differ most between attributes
+        population = numbered(And(tuple(part() for _ in range(rng.randint(1, 4)))) for _ in range(size))
+        agree(engine_named(name), population, [event() for _ in range(30)])
 
 
 def test_an_attribute_counts_once_for_each_literal_on_it(name):
