@@ -138,10 +138,13 @@ def test_the_records_in_the_documents_are_accepted() -> None:
         for id_, value in re.findall(r"^([\w-]+)\|(\{.*\})$", page.read_text(), re.MULTILINE):
             decode_subscription(id_, value.encode(), Limits())
             seen += 1
+        for value in re.findall(r'`(\{"filter".*\})` \|$', page.read_text(), re.MULTILINE):
+            decode_subscription("example", value.encode(), Limits())
+            seen += 1
         for event in re.findall(r"^echo '(\{.*?\})'", page.read_text(), re.MULTILINE):
             decode_event(event.encode(), None, Limits())
             seen += 1
-    assert seen >= 8
+    assert seen >= 13
 
 
 def test_requirements_are_ranges_that_contain_the_locked_versions() -> None:
