@@ -206,7 +206,7 @@ def test_a_leaf_prints_as_the_expected_text(tree: Expression, text: str) -> None
 
 
 INVALID: list[tuple[str, str, str, str]] = [
-    ("a contains", "filter.syntax", "1:11", 'a string in single quotes or "all"'),
+    ("a contains", "filter.syntax", "1:11", 'a string in single quotes, "field" or "all"'),
     ("a contains 5", "filter.syntax", "1:12", 'use "=" or "in"'),
     ("a contains ('x')", "filter.syntax", "1:12", 'use "=" or "in"'),
     ("a contains any ('x')", "filter.syntax", "1:12", 'use "=" or "in"'),
