@@ -27,6 +27,9 @@ _ISO_TIME: Final = re.compile(
     r"(?:[Tt ](?P<hour>[0-9]{2})(?::(?P<minute>[0-9]{2})(?::(?P<second>[0-9]{2})(?:[.,](?P<fraction>[0-9]+))?)?)?"
     rf"{_ZONE}?)?)?)?"
 )
+_UNPADDED_TIME: Final = re.compile(re.sub(r"(<[a-z]+>\[0-9\])\{2\}", r"\1{1,2}", _ISO_TIME.pattern))
+"""The named formats without ``strict_`` also take parts of one digit, as in 2020-1-5."""
+
 _ISO_FORMAT: Final = re.compile(
     r"(?:strict_)?(?:date(?:_optional_time(?:_nanos)?|_time(?:_no_millis)?"
     r"|_hour_minute(?:_second(?:_fraction|_millis)?)?)?|year_month_day)|iso8601|rfc3339_lenient"
@@ -143,7 +146,8 @@ def _instant(bound: Value, formats: list[str], zone: tzinfo, round_up: bool, pat
     text = str(bound)
     for name in formats if isinstance(bound, str) else sorted(formats, key=lambda name: name not in _MICROSECONDS):
         if name not in _MICROSECONDS:
-            instant = _parse(_ISO_TIME if _ISO_FORMAT.fullmatch(name) else _pattern(name, path), text, zone, round_up)
+            iso = _UNPADDED_TIME if name.startswith(("date", "year")) else _ISO_TIME
+            instant = _parse(iso if _ISO_FORMAT.fullmatch(name) else _pattern(name, path), text, zone, round_up)
             if instant is not None:
                 return instant
         elif _EPOCH_TIME.fullmatch(text) and abs(Decimal(text) * _MICROSECONDS[name]) < 2**62:

@@ -31,6 +31,12 @@ _KIND_OF_TYPE: Final = {name: kind for kind, names in _TYPES.items() for name in
 
 SCALAR_KINDS: Final = ("keyword", "text", "number", "boolean", "date", "ip")
 
+_TERMLESS_KINDS: Final = (
+    *("object", "nested", "geo_point", "geo_shape", "point", "shape"),
+    *("binary", "dense_vector", "histogram", "percolator"),
+)
+"""The types in which Elasticsearch finds no term, pattern or range."""
+
 _REPRODUCED_OPTIONS: Final[dict[str, tuple[str | None, ...]]] = {
     "analyzer": (None, "standard", "default"),
     "search_analyzer": (None, "standard", "default"),
@@ -136,17 +142,32 @@ class Context:
         """The names or patterns that a query string searches by default."""
         return self.fields.default_fields if isinstance(self.fields, IndexFields) else IndexFields.default_fields
 
-    def expand(self, pattern: str) -> list[str]:
+    def select(self, pattern: str) -> list[str]:
         """Return the names of the fields with searchable values that a pattern with ``*`` selects."""
         regex = glob_regex("*".join(map(literal_glob, pattern.split("*"))))
         return [
             name
             for name, found in self.fields.items()
-            if found.kind in (*SCALAR_KINDS, "copied", "alias")
+            if found.kind not in ("object", "nested")
             and found.is_searchable
             and (found.nested == self.nested or self._included(found.nested))
             and full_match(regex, name)
         ]
+
+    def expand(self, pattern: str, path: str = "") -> list[str]:
+        """Return the selected fields that Tocsin can search for a text, and warn if Elasticsearch searches more."""
+        names = []
+        for name in self.select(pattern):
+            kind = self.fields[name].kind
+            if kind in (*SCALAR_KINDS, "copied", "alias"):
+                names.append(name)
+            elif kind not in _TERMLESS_KINDS:
+                self.note_ambiguity(
+                    f"{pattern!r:.60} leaves out {name!r:.60}, because Tocsin cannot search the type {kind!r:.40}; "
+                    "name the fields to search",
+                    path,
+                )
+        return names
 
     def note_ambiguity(self, message: str, path: str) -> None:
         """Record that the part at ``path`` was converted by a guess."""
@@ -318,9 +339,13 @@ def _copy_targets(source: Field, path: str) -> list[str]:
 
 
 def check_kind(found: Field, kinds: tuple[str, ...], path: str) -> None:
-    """Reject a query on a mapped field unless the field is of one of the kinds."""
+    """Reject a query on a mapped field unless the field is of one of the kinds.
+
+    The error is a `TypeMismatch`, which a lenient query ignores, only if Elasticsearch finds nothing either.
+    """
     if found.kind is not None and (found.kind not in kinds or found.is_flattened):
-        raise TypeMismatch(
+        is_mismatch = found.kind in (*SCALAR_KINDS, *_TERMLESS_KINDS) and not found.is_flattened
+        raise (TypeMismatch if is_mismatch else unsupported_error)(
             f"this query is not supported on {found.label}, whose type is "
             f"{found.options.get('type', 'object')!r:.40}; it needs a field of type {', '.join(kinds)}",
             path,

@@ -31,7 +31,7 @@ def convert_exists(name: str, path: str, context: Context) -> Expression:
         parent = context.nested if is_all else name.removesuffix(".*")
         return _any_below(parent, "" if is_all else context.relative(parent, path), path, context)
     if "*" in name and context.fields:
-        return combine(Or, [convert_exists(found, path, context) for found in context.expand(name)])
+        return combine(Or, [convert_exists(found, path, context) for found in context.select(name)])
     tests: list[Expression] = []
     for field, _ in context.readings(name, path):
         if not field.is_searchable:
@@ -49,7 +49,7 @@ def _any_below(parent: str, attribute: str, path: str, context: Context) -> Expr
     fields = [field for name, field in context.fields.items() if f"{name}.".startswith(prefix)]
     if all(field.is_searchable and not (field.kind == "object" and field.is_closed) for field in fields):
         return Exists(Derive("fields", attribute))
-    names = dict.fromkeys(context.fields[name].name for name in context.expand(f"{prefix}*"))
+    names = dict.fromkeys(context.fields[name].name for name in context.select(f"{prefix}*"))
     return combine(Or, [Exists(context.relative(name, path)) for name in names])
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
@@ -30,6 +31,8 @@ _UNSPACED: Final = regex.compile(r"\p{Line_Break=Complex_Context}{2}")
 """Thai, Lao, Khmer or Myanmar text. The standard analyser keeps a run of it as one term."""
 
 _INNER_SIGN: Final = regex.compile(r"[\p{L}\p{N}][!-/:-@\[-`{-~]++[\p{L}\p{N}]")
+
+_DATE_START: Final = regex.compile(r"[+-]?[0-9]{4,9}[-/][0-9]")
 
 
 @dataclass(frozen=True)
@@ -73,7 +76,8 @@ class TextSearch:
         """Return the test for a phrase, or None if the text has no terms. ``prefix`` applies to the last term."""
         if prefix:
             check_kind(field, ("text",), self.path)
-        terms = self.analyse(field, value)
+        is_whole = field.kind == "keyword" and not self.is_analysed  # even with split_queries_on_whitespace
+        terms = None if is_whole else self.analyse(field, value)
         if terms is None:
             return self.whole_value(field, value)
         if len(terms) > 1 and field.kind not in (None, "text"):  # only text has positions
@@ -101,7 +105,14 @@ class TextSearch:
         if field.kind in (None, "text"):
             check_terms(text, self.path, self.context)
         pieces = enumerate(_EMOJI.split(text))
-        return [term for place, piece in pieces for term in ([piece] if place % 2 else split_words(piece))]
+        terms = [term for place, piece in pieces for term in ([piece] if place % 2 else split_words(piece))]
+        if not terms and field.kind is None and not self.is_analysed:
+            self.context.note_ambiguity(
+                f"{describe_value(text)} has no words, so it is not searched for, as on a text field, but on a keyword "
+                f"field it is a value; pass a mapping with the type of {field.label}, or use its .keyword field",
+                self.path,
+            )
+        return terms
 
     def term(self, field: Field, term: str, written: Value | None = None) -> Expression:
         """Return the test for one term. ``written`` is the text that it is the only term of, such as -5 for 5."""
@@ -127,10 +138,18 @@ class TextSearch:
             return Or(())
         try:
             return equals_any(field, [value], None, self.path, self.context)
-        except TypeMismatch:
-            if not self.is_lenient:
-                raise
-            return Or(())
+        except TypeMismatch as error:
+            return self.ignore_mismatch(error, field, [value])
+
+    def ignore_mismatch(
+        self, error: TypeMismatch, field: Field, values: Iterable[Value], is_date: bool = False
+    ) -> Expression:
+        """Return false if the query is lenient, with a warning if a value was meant as a date. Otherwise, raise."""
+        if not self.is_lenient:
+            raise error
+        if field.kind == "date" and (is_date or any(_DATE_START.match(as_text(value)) for value in values)):
+            self.context.note_ambiguity(f"nothing matches in {field.label}, because {error.message}", self.path)
+        return Or(())
 
     def _sloppy_phrase(self, field: Field, words: list[str], slop: int, prefix: bool) -> Expression:
         """Convert a phrase whose words may move ``slop`` positions. Swapping two words takes two moves."""

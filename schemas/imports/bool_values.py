@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import math
+import operator
 import re
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address, summarize_address_range
@@ -95,7 +96,9 @@ def in_range(
     field: Field, bounds: Mapping[str, Value], options: Mapping[str, Any], path: str, context: Context
 ) -> Expression:
     """Convert a range. ``bounds`` has at least one bound, by its name in `Range`."""
-    check_kind(field, ("keyword", "text", "number", "date", "ip"), path)
+    check_kind(field, ("keyword", "text", "number", "boolean", "date", "ip"), path)
+    if field.kind == "boolean":
+        return _boolean_range(field.attribute, bounds, path)
     dated = options.get("format") is not None or options.get("time_zone") is not None
     if field.kind == "date" or (field.kind is None and (dated or all(map(looks_like_date, bounds.values())))):
         return date_range(field, bounds, options, path)
@@ -133,6 +136,13 @@ def is_ordered(bounds: Mapping[str, Any]) -> bool:
     """Return whether some value lies between bounds of one type."""
     low, high = bounds.get("ge", bounds.get("gt")), bounds.get("le", bounds.get("lt"))
     return low is None or high is None or bool(low < high) or (low == high and bounds.keys() == {"ge", "le"})
+
+
+def _boolean_range(attribute: Attribute, bounds: Mapping[str, Value], path: str) -> Expression:
+    """Convert a range of booleans, in which false is less than true."""
+    ends = [(getattr(operator, name), _boolean_forms(bound, path)[0]) for name, bound in bounds.items()]
+    inside = [value for value in (False, True) if all(holds(value, end) for holds, end in ends)]
+    return _in(attribute, [form for value in inside for form in _boolean_forms(value, path)], None)
 
 
 def _address_range(attribute: Attribute, bounds: Mapping[str, Value], path: str) -> Expression:

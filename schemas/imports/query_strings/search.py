@@ -98,7 +98,8 @@ class Search:
 
         def convert(field: Field, texts: TextSearch) -> Query | None:
             if self.analyses_prefix and field.kind in (None, "text"):
-                return texts.match(field._replace(kind="text"), text, prefix=True)
+                query = texts.match(field._replace(kind="text"), text, prefix=True)
+                return texts.match(field, text) if query is None else query  # warns of a text without words
             return self._pattern("prefix", field, texts, text, normalise(text))
 
         return self._each(convert)
@@ -176,7 +177,7 @@ class Search:
             parent = "" if name == "*" else context.relative(name, path)[:-2]
             yield Target(Field(parent, is_below=True), self.texts, boost)
             return
-        for one in context.expand(name) if "*" in name else [name]:
+        for one in context.expand(name, path) if "*" in name else [name]:
             for found, inner in context.readings(one, path):
                 if found.is_flattened:
                     found = found._replace(is_below=True, options={**found.options, "type": "keyword"})
@@ -239,7 +240,11 @@ class Search:
             bounds = {name: normalise(bound) for name, bound in written.items()}
         elif field.kind is None and all(guess_kind(bound) == "number" for bound in written.values()):
             bounds = {name: unquote(bound)[0] for name, bound in written.items()}
-        test = in_range(field, bounds, {"time_zone": self.time_zone} if is_date else {}, texts.path, texts.context)
+        options = {"time_zone": self.time_zone} if is_date else {}
+        try:
+            test = in_range(field, bounds, options, texts.path, texts.context)
+        except TypeMismatch as error:
+            return texts.ignore_mismatch(error, field, written.values(), is_date and "*" not in self.names)
         if not isinstance(test, Range) or is_date:
             return test
         if field.kind is None and bounds is written:

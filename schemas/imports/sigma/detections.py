@@ -35,6 +35,7 @@ from tocsin.schemas.expression import (
 from tocsin.schemas.filters.like import literal_glob
 from tocsin.schemas.imports.bool_values import as_text, unquote
 from tocsin.schemas.imports.parts import combine, next_depth, unsupported_error
+from tocsin.schemas.imports.sigma.modifiers import ANY_FIELD_NAME
 from tocsin.schemas.values import Value, distinct_values
 
 _ANY_FIELD: Final = Derive(FIELDS, "")
@@ -138,7 +139,7 @@ def _tests(field: str, value: types.SigmaType) -> Iterator[Expression]:
             if relation == "eq":  # for numbers and booleans
                 yield Compare(field, relation, value.field)
         case _:
-            yield from _value_tests(field, value)
+            yield from _value_tests(_ANY_FIELD if field == ANY_FIELD_NAME else field, value)
 
 
 def _value_tests(attribute: Attribute, value: types.SigmaType) -> Iterator[Expression]:

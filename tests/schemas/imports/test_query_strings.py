@@ -200,3 +200,55 @@ def test_a_long_repetitive_query_is_answered_in_linear_time(make, piece):
             code = "accepted"
     assert code in ("accepted", "import.unsupported", "expression.too_deep", "expression.too_many_leaves")
     assert time.process_time() - began < 10
+
+
+def typed(kind, **options):
+    return {"properties": {"v": {"type": kind, **options}, "t": {"type": "text"}}}
+
+
+@pytest.mark.parametrize(
+    "kind", ["ip_range", "version", "integer_range", "token_count", "icu_collation_keyword", "counted_keyword"]
+)
+def test_leniency_does_not_hide_a_type_that_only_elasticsearch_can_search(kind):
+    for text in ("NOT v:1", "v:>1", "v:1*", 'v:"1 2"'):
+        with pytest.raises(ValidationError, match=kind):
+            from_bool_query(classic(text), typed(kind))
+    with pytest.warns(AmbiguousQueryWarning, match="leaves out 'v'"):
+        assert format_filter(from_bool_query(classic("x"), typed(kind))) == "t has any ('x')"
+    assert matching(from_bool_query({"exists": {"field": "v*"}}, typed(kind), strict=True), [{"v": 1}]) == [{"v": 1}]
+
+
+@pytest.mark.parametrize(
+    ("text", "mapping", "met", "missed"),
+    [
+        ("v:[false TO true]", typed("boolean"), [True, False], [None]),
+        ("v:>false", typed("boolean"), [True, "true"], [False]),
+        ("v:>true", typed("boolean"), [], [True, False]),
+        ("v:>2020-1-5", typed("date", format="date_optional_time"), ["2020-01-06"], ["2020-01-05T12:00"]),
+        ("x OR v:x OR [a TO b]", typed("geo_point"), [], ["x"]),
+        ("x OR [a TO b]", typed("date"), [], ["x"]),
+        ('v:"a b"', typed("keyword", split_queries_on_whitespace=True), ["a b"], ["a"]),
+        ('v:" a"', typed("keyword", split_queries_on_whitespace=True), [" a"], ["a"]),
+    ],
+)
+def test_a_lenient_query_has_the_answer_of_elasticsearch(text, mapping, met, missed):
+    tree = from_bool_query(classic(text), mapping, strict=True)
+    assert matching(tree, [{"v": value} for value in met + missed]) == [{"v": value} for value in met]
+
+
+@pytest.mark.parametrize(
+    ("query", "mapping", "message"),
+    [
+        (classic("at:>2020-1-5"), MAPPING, "not a date"),
+        (classic("NOT at:2020-1-5"), MAPPING, "not a date"),
+        (classic("at:>yesterday"), MAPPING, "not a date"),
+        (classic('a:x AND user:"-"'), None, "no words"),
+        (classic('a:x AND NOT b:""'), None, "no words"),
+        (classic(r"a:x AND b:\-*", analyze_wildcard=True), None, "no words"),
+        (multi("-", type="cross_fields"), None, "no words"),
+    ],
+)
+def test_a_clause_that_is_dropped_by_a_guess_is_ambiguous(query, mapping, message):
+    with pytest.raises(ValidationError, match=message) as caught:
+        from_bool_query(query, mapping, strict=True)
+    assert caught.value.code == "import.ambiguous"

@@ -182,3 +182,109 @@ def test_the_command_names_an_unknown_pipeline_and_an_empty_folder(tmp_path):
     assert "cannot load the pipelines" in run_command("convert", "sigma", "-", "--pipeline", "nope").stderr
     done = run_command("convert", "sigma", str(tmp_path))
     assert (done.returncode, "no Sigma rules" in done.stderr) == (1, True)
+
+
+def written(selection):
+    return f"title: t\nlogsource: {{product: windows}}\ndetection:\n  on: {selection}\n  condition: on\n"
+
+
+def pipeline_of(folder, *steps):
+    (path := folder / "steps.yml").write_text(text_of({"vars": {"x": ["Ab"], "e": []}, "transformations": list(steps)}))
+    return [str(path)]
+
+
+@pytest.mark.parametrize(
+    ("selection", "met", "missed"),
+    [
+        ("{a: [NO, off, =]}", ["no", "Off", "="], [False]),
+        ("{a.x: 1, a.y|fieldref: a.x}", [{"x": 1, "y": 1}], [{"x": 1}]),
+        ("{a: ['x', 12:30, 0755, 2020-01-01, 1_0]}", ["12:30", "0755", "2020-01-01", "1_0"], [750, 493, 10]),
+        ("{a: 0x141F}", ["0x141f", 5151, "5151"], [141]),
+        ("{a|neq: 0x10}", [10], ["0x10", 16]),
+        ("{a|gt: 0x10}", [17], [16]),
+        ("{a|endswith: 0x10}", ["a 0x10"], ["16"]),
+        ("{a: 1.10}", ["1.10", 1.1], [1]),
+        ("{a|exists: yes}", [1], []),
+        ("{a: 9007199254740993}", [2**53 + 1, str(2**53 + 1)], [2**53]),
+        ("{a|gte: 9007199254740993}", [2**53 + 1], [2**53]),
+        ("{a: 18446744073709551615}", [str(2**64 - 1)], [str(2**64 - 2)]),
+        ("[9007199254740993, 0x10]", [2**53 + 1, "is 0x10"], [2**53, "16"]),
+        ("{a|contains: [5, true]}", ["456", "is true"], ["4"]),
+        ("{'|startswith': x}", ["Xy", {"b": "xy"}], ["yx"]),
+        ("{'|endswith|windash': -x}", ["a /x"], ["-xy"]),
+        ("{a|re|startswith: 'x|y'}", ["xa", "y\na"], ["ax", "ay"]),
+        ("{a|re|m|endswith: 'x+'}", ["a\nax"], ["xa", "x\na"]),
+    ],
+)
+def test_a_value_means_what_was_written(selection, met, missed):
+    (record,) = from_sigma(written(selection)).values()
+    assert matching(record, [{"a": value} for value in met + missed]) == [{"a": value} for value in met]
+
+
+def test_a_field_name_is_never_a_boolean():
+    assert from_sigma(written("{on: x}"))["t"]["filter"] == from_sigma(written("{'on': x}"))["t"]["filter"]
+    text = text_of(FAILED, correlation(group_by=["KEY"])).replace("KEY", "on")
+    assert from_sigma(text)["Burst"]["alert"]["per"] == ["on"]
+
+
+TWO_FIELDS = {"type": "field_name_mapping", "mapping": {"a": ["b", "c"]}}
+PLACEHOLDERS = {"type": "value_placeholders"}
+
+
+@pytest.mark.parametrize(
+    ("selection", "step", "expected"),
+    [
+        ("{a|neq: x}", TWO_FIELDS, "not lower(b) = 'x' and not lower(c) = 'x'"),
+        ("{a|expand|cased: '%x%'}", PLACEHOLDERS, "a = 'Ab'"),
+        ("{a|cased: Ac}", {"type": "replace_string", "regex": "c", "replacement": "b"}, "a = 'Ab'"),
+    ],
+)
+def test_a_pipeline_keeps_the_modifiers(selection, step, expected, tmp_path):
+    events = [{"a": "Ab", "b": "x"}, {"a": "ab", "c": "x"}, {"b": "y"}]
+    record = from_sigma(written(selection), pipeline_of(tmp_path, step))["t"]
+    assert matching(record, events) == matching({"filter": expected}, events)
+
+
+@pytest.mark.parametrize(
+    ("selection", "reason"),
+    [
+        ("{a|expand|base64: '%x%'}", "cannot be encoded; list them"),
+        ("{a|expand|wide: '%x%'}", "cannot be encoded; list them"),
+        ("{a|base64offset|contains: a}", "use a longer one"),
+        ("{a|contains: []}", "is empty; add a value"),
+        ("{a" + "|wide|utf16le" * 40 + ": x}", "use each one once"),
+        ("{a|fieldref|cased: b}", "remove cased"),
+        ("{a|contains: null}", "modifier contains does not suit its value"),
+        ("{a|re: '(?<=a)b'}", "look-around"),
+        ("{<<: {a: x}}", "line 4 .* write out"),
+        ("{'|startswith': x}", "name the field"),
+    ],
+)
+def test_a_selection_without_an_exact_filter_is_rejected_with_a_remedy(selection, reason, tmp_path, capfd):
+    steps = pipeline_of(tmp_path, PLACEHOLDERS, {"type": "field_name_mapping", "mapping": {None: ["m", "n"]}})
+    with pytest.raises(ValidationError, match=reason):
+        from_sigma(written(selection), steps)
+    assert capfd.readouterr().err == ""
+
+
+def exclusion(rules, key="user", product="windows"):
+    section = {"rules": rules, "admin": {key: "root"}, "condition": "not admin"}
+    return {"title": "Admins", "logsource": {"product": product}, "filter": section}
+
+
+@pytest.mark.parametrize(
+    ("document", "kept", "reason"),
+    [
+        (correlation(timespan="5x"), ["other"], "Timespan"),
+        (correlation(timespan="5x", generate=True), ["failed", "other"], "Timespan"),
+        (exclusion(["failed"], "user|bad"), ["other"], "its filter in"),
+        (exclusion("any", "user|wide|wide"), [], "its filter in"),
+        (exclusion("any", "user|bad", "linux"), ["failed", "other"], "Unknown modifier"),
+        (exclusion(["faild"]), ["failed", "other"], "'faild' that it refers to is missing"),
+        (exclusion(["failed"], product="linux"), ["failed", "other"], "another logsource"),
+    ],
+)
+def test_a_broken_correlation_or_filter_is_reported_and_withholds_its_rules(document, kept, reason):
+    done = run_command("convert", "sigma", "-", stdin=text_of(FAILED, rule({"a": 1}, name="other"), document))
+    assert [json.loads(line)["id"] for line in done.stdout.splitlines()] == kept
+    assert (done.returncode, reason in done.stderr) == (1, True)
