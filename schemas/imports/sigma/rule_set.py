@@ -22,7 +22,6 @@ from tocsin.schemas.imports.sigma.correlations import convert_correlation
 from tocsin.schemas.imports.sigma.detections import convert_detection, equals_text
 from tocsin.schemas.imports.sigma.documents import parse_documents, read_documents
 from tocsin.schemas.imports.sigma.modifiers import apply_pipeline
-from tocsin.schemas.imports.sigma.records import LOG_SOURCE_PARTS
 
 Rule = SigmaRule | SigmaCorrelationRule
 
@@ -145,7 +144,8 @@ class RuleSet:
         if [name.lower() for name in names] not in ([], ["any"]):
             return any(self._find(name) is rule for name in names)
         source = source if isinstance(source, dict) else {}
-        return all(source.get(part) in (None, getattr(rule.logsource, part)) for part in LOG_SOURCE_PARTS)
+        parts = ("product", "category", "service")
+        return all(source.get(part) in (None, getattr(rule.logsource, part)) for part in parts)
 
     def _find(self, name: str) -> Rule | None:
         return self._named.get(name) or self._named.get(name.lower())

@@ -184,6 +184,7 @@ BOOL_QUERIES: list[tuple[Any, str, list[Any], list[Any]]] = [
         *(pytest.param(from_bool_query, *case, id=case[1]) for case in BOOL_QUERIES),
     ],
 )
+@pytest.mark.filterwarnings("ignore:'!!' has no words")
 def test_an_imported_filter_becomes_the_expected_tree(
     kind: Any, foreign: Any, text: str, met: list[Any], missed: list[Any]
 ) -> None:
