@@ -24,6 +24,7 @@ from tocsin.index.api.search import match_block
 from tocsin.index.block.chunks.spans import DEFAULT_WIDTHS
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.matcher import BlockMatcher
+from tocsin.index.block.side_indexes.comparisons import contains_any
 from tocsin.index.block.traversal.heaps import MAX_HEAP_SIZE
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Parts
@@ -117,7 +118,8 @@ def steps(engine: str) -> list[Callable[[], None]]:
         return [as_workers, _decode_one, _apply_policies, *scans]
     top_k = [partial(_match_top_k, words) for words in DEFAULT_WIDTHS]
     unshared = [partial(_match_unshared, words) for words in DEFAULT_WIDTHS]
-    return [*top_k, as_workers, partial(_with_index, _match_sorted), _decode_one, _apply_policies, *unshared, *scans]
+    small = [_decode_one, _apply_policies, _compare_long_fields]
+    return [*top_k, as_workers, partial(_with_index, _match_sorted), *small, *unshared, *scans]
 
 
 def code_bytes(engine: str) -> int:
@@ -141,6 +143,10 @@ def _scan(index: str, engine: str, format_: Literal["json", "avro"]) -> None:
 
 def _decode_one() -> None:
     EventDecoder(Projection(frozenset("a")), DEFAULT_LIMITS).decode_one(PLAIN, 0, 0)  # for `tocsin.Matcher`
+
+
+def _compare_long_fields() -> None:
+    contains_any(bytes(10_000), [b"%d" % number for number in range(1000)])
 
 
 def _apply_policies() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -16,14 +16,35 @@ class Side(NamedTuple):
     keywords: tuple[tuple[str, ...], ...]
     prefix: bool
 
-    def spans(self, text: Sequence[str]) -> list[tuple[int, int]]:
+    def spans(self, text: _Text) -> list[tuple[int, int]]:
         """Return the position of the first word of each occurrence, and the position after its last word."""
+        return [(start, start + len(keyword)) for keyword in self.keywords for start in text.find(keyword, self.prefix)]
+
+
+class _Text:
+    """The words of a text, and the positions of each."""
+
+    def __init__(self, found: tuple[str, ...]) -> None:
+        self._words = found
+        self._positions: dict[str, list[int]] = {}
+        for position, word in enumerate(found):
+            self._positions.setdefault(word, []).append(position)
+        self._sorted = sorted(self._positions)
+
+    def find(self, keyword: tuple[str, ...], prefix: bool) -> list[int]:
+        """Return where a keyword starts. Only the positions of its rarest whole word are tried."""
+        whole = keyword[:-1] if prefix else keyword
+        if not whole:
+            low = bisect_left(self._sorted, keyword[0])
+            high = bisect_right(self._sorted, keyword[0], key=lambda word: word[: len(keyword[0])])
+            return [position for word in self._sorted[low:high] for position in self._positions[word]]
+        offset = min(range(len(whole)), key=lambda place: len(self._positions.get(whole[place], ())))
         return [
-            (start, start + len(keyword))
-            for keyword in self.keywords
-            for start, last in enumerate(text[len(keyword) - 1 :])
-            if (last.startswith(keyword[-1]) if self.prefix else last == keyword[-1])
-            and tuple(text[start : start + len(keyword) - 1]) == keyword[:-1]
+            start
+            for position in self._positions.get(whole[offset], ())
+            if 0 <= (start := position - offset) <= len(self._words) - len(keyword)
+            and self._words[start : start + len(whole)] == whole
+            and self._words[start + len(keyword) - 1].startswith(keyword[-1])
         ]
 
 
@@ -43,7 +64,7 @@ def words_of(leaf: Near, text: str) -> tuple[str, ...]:
 
 def smallest_gap(leaf: Near, text: str) -> int | None:
     """Return the fewest words between a keyword of each side, or None if no two occur in an allowed order."""
-    found = words_of(leaf, text)
+    found = _Text(words_of(leaf, text))
     first, second = (side.spans(found) for side in sides_of(leaf))
     gaps = _gaps(first, second) + ([] if leaf.ordered else _gaps(second, first))
     return min(gaps, default=None)

@@ -9,6 +9,7 @@ import numpy as np
 
 from tocsin.index.block.side_indexes.evaluator import Evaluator, projection_of, triggers_of
 from tocsin.index.block.side_indexes.truths import Truths, on_candidates
+from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.arrays import Int64s
 from tocsin.index.events.any_field import with_fields
 from tocsin.index.events.derivations import families
@@ -16,6 +17,7 @@ from tocsin.index.events.derived_block import extend_block
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.logic.attribute_names import parse_derivation
 from tocsin.index.text.spans import KIND_BYTES
+from tocsin.index.text.substrings import find_needles, prefix_parents
 from tocsin.schemas.expression import Relation
 from tocsin.schemas.values import value_key
 
@@ -29,6 +31,10 @@ _TYPES = "bns"
 _END = b"\xff"
 _ENDS = {"starts_with": (_END, b""), "ends_with": (b"", _END), "contains": (b"", b"")}
 """UTF-8 lacks this byte. Between an event's strings, it turns prefixes and suffixes into substrings."""
+
+_MAX_SCANS = 64
+_MAX_SCANNED_BYTES = 1 << 20
+"""Above both limits, one multi-pattern search replaces a scan of the text for each needle."""
 
 
 class _Values(NamedTuple):
@@ -98,8 +104,21 @@ def _containing(left: dict[int, list[bytes]], relation: Relation, right: dict[in
     """Return the events in which a string on the left starts with, ends with or contains one on the right."""
     before, after = _ENDS[relation]
     joined = ((event, _END.join((b"", *left[event], b""))) for event in left.keys() & right.keys())
-    found = [event for event, text in joined if any(before + part + after in text for part in right[event])]
+    found = [event for event, text in joined if contains_any(text, [before + part + after for part in right[event]])]
     return np.array(found, np.int64)
+
+
+def contains_any(text: bytes, needles: Sequence[bytes]) -> bool:
+    """Return whether one of the needles occurs in a text."""
+    if len(needles) <= _MAX_SCANS or len(needles) * len(text) <= _MAX_SCANNED_BYTES:
+        return any(needle in text for needle in needles)
+    if b"" in needles:
+        return True
+    rows = ByteRows.of(sorted(set(needles)))
+    group = np.zeros(len(rows), np.int32)
+    group.flags.writeable = False
+    first, stop = np.array([[0], [len(rows)]], np.int64)
+    return len(find_needles(ByteRows.of([text]), 0, first, stop, rows, prefix_parents(group, rows))[0]) > 0
 
 
 def _related(left: _Values, relation: Relation, right: _Values, events: int) -> Int64s:

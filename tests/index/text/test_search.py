@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from tests.support.leaf_strategies import PATTERNS, TEXTS, rich_strings
 from tests.support.strategies import strings
+from tocsin.index.block.side_indexes.comparisons import contains_any
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.text import patterns as patterns_module
 from tocsin.index.text.pattern_start import fails_early
@@ -142,3 +143,9 @@ def test_a_process_that_is_short_of_memory_keeps_few_groups_compiled(memory, com
             p for p in listed if full_match(p, text)
         ]
         assert sum(group._set is not None for group in together._groups) == compiled
+
+
+@pytest.mark.parametrize("needle", [b"", b"ab", b"\xffa", b"b\xff", b"a\xff", b"a" * 300 + b"b", b"a" * 300 + b"c"])
+def test_a_long_field_is_searched_for_many_values_at_once(needle):
+    text, absent = b"\xff" + b"a" * 30_000 + b"b\xff", [b"ab%daa" % number for number in range(300)]
+    assert contains_any(text, [*absent, needle, needle]) == (needle in text)
