@@ -7,7 +7,8 @@ of the block are copied out only if Python code asks for them.
 from __future__ import annotations
 
 import math
-from functools import cached_property
+from collections import deque
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -109,21 +110,14 @@ class _Scratch(NamedTuple):
     order: Int32s
 
 
-_pool: list[tuple[BlockArrays, _Scratch]] = []
-"""Idle buffers. Each list operation is atomic, so threads can share the pool."""
+_pool: deque[tuple[BlockArrays, _Scratch]] = deque(maxlen=_MAX_POOLED)
+"""Idle buffers. Each deque operation is atomic, so threads can share the pool."""
 
 
-class _Lease:
-    """Returns buffers to the pool when the last block that uses them is gone."""
+class _Lease(partial[None]):
+    """A call that returns buffers to the pool. It is made when the last block that uses them is gone."""
 
-    __slots__ = ("_buffers", "_pool")
-
-    def __init__(self, buffers: tuple[BlockArrays, _Scratch]) -> None:
-        self._buffers, self._pool = buffers, _pool
-
-    def __del__(self, limit: int = _MAX_POOLED) -> None:  # the module's globals may be gone at exit
-        if len(self._pool) < limit:
-            self._pool.append(self._buffers)
+    __del__ = partial.__call__  # a finalizer written in Python would swallow a KeyboardInterrupt
 
 
 class EncodedBlock(EventBlock):
@@ -210,7 +204,7 @@ def encode_block(entries: EntryArrays, top: Int32s, default_top: int, time: Int6
     except IndexError:
         arrays, scratch = _allocate(_POOLED_ENTRIES, _POOLED_BYTES)
         buffers = prepared(arrays), prepared(scratch)
-    lease: _Lease | None = _Lease(buffers)
+    lease: _Lease | None = _Lease(_pool.append, buffers)
     tops = np.empty(len(time), np.int32)
     fits, low, high = _encode(entries, top, default_top, time, tops, *buffers)
     if not fits:
