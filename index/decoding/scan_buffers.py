@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -44,28 +44,58 @@ class ScanSettings(NamedTuple):
     is_hidden: Callable[[str], bool] | None
 
 
+class BufferPool(list["ScanBuffers"]):
+    """The idle buffers for a projection and its settings, and what all of their buffers start with.
+
+    Attributes
+    ----------
+    listed, is_wanted
+        The first names of each name table, and whether each belongs in a block.
+    time_name
+        The id of the event's time among them, or -1 if it is not projected.
+    """
+
+    def __init__(self, projection: Projection, settings: ScanSettings) -> None:
+        super().__init__()
+        self.listed = projection.listed
+        if projection.prefixes and TIME_ATTRIBUTE in projection and TIME_ATTRIBUTE not in self.listed:
+            self.listed = [*self.listed, TIME_ATTRIBUTE]
+        self.is_wanted = np.array(_are_wanted(self.listed, projection, settings.is_hidden), np.bool_)
+        self.time_name = self.listed.index(TIME_ATTRIBUTE) if TIME_ATTRIBUTE in projection else -1
+
+    @classmethod
+    def of(cls, projection: Projection, settings: ScanSettings) -> BufferPool:
+        """Return the pool, which the projection keeps."""
+        if (pool := projection.buffer_pools.get(settings)) is None:
+            pool = projection.buffer_pools.setdefault(settings, cls(projection, settings))
+        return cast(BufferPool, pool)
+
+
+def _are_wanted(names: list[str], projection: Projection, is_hidden: Callable[[str], bool] | None) -> list[bool]:
+    return [name in projection and not (is_hidden and is_hidden(name)) for name in names]
+
+
 class ScanBuffers:
     """A `Scan`, and its entries in the form that the encoder takes. One thread may use it at a time.
 
     There is space for ``records`` records of at most ``longest`` bytes, for the entries of ``size`` bytes, and for
-    ``room`` times `FIRST_NAMES` new names. Buffers with a ``pool`` go back to it on `release`.
+    ``room`` times `FIRST_NAMES` new names. Buffers with ``is_pooled`` go back to their pool on `release`.
     """
 
     def __init__(
         self,
         projection: Projection,
         settings: ScanSettings,
-        pool: list[ScanBuffers] | None,
+        is_pooled: bool,
         records: int = POOLED_RECORDS,
         longest: int = POOLED_RECORD_BYTES,
         size: int = FIRST_BYTES,
         room: int = 1,
     ) -> None:
-        self._projection, self._is_hidden, self._pool, self._known = projection, settings.is_hidden, pool, 0
-        limits, listed = settings.limits, projection.listed
-        if projection.prefixes and TIME_ATTRIBUTE in projection and TIME_ATTRIBUTE not in listed:
-            listed = [*listed, TIME_ATTRIBUTE]
-        table = seeded_table(listed, room * FIRST_NAMES) if projection.prefixes else projection.table
+        pool, limits = BufferPool.of(projection, settings), settings.limits
+        self._projection, self._is_hidden, self._known = projection, settings.is_hidden, len(pool.listed)
+        self._pool = pool if is_pooled else None
+        table = seeded_table(pool.listed, room * FIRST_NAMES) if projection.prefixes else projection.table
         depth = min(limits.depth - 1, settings.max_depth)  # a converted value may be a list, which is one more level
         entries, names = size + room, len(table.offsets)
         offsets = np.empty(entries + 1, np.int64)
@@ -95,20 +125,18 @@ class ScanBuffers:
         arrays = EntryArrays(
             *(scan.counters[:1], scan.record, scan.name, scan.role, scan.weight, offsets[:-1], offsets[1:], scan.keys),
             *(table.data, table.offsets, np.zeros(names, np.bool_), np.full(names, -1, np.int32)),
-            time_name=listed.index(TIME_ATTRIBUTE) if TIME_ATTRIBUTE in projection else -1,
+            time_name=pool.time_name,
             has_nodes=scan.paths > 0,
         )
-        self.scan, self.entries = (scan, arrays) if pool is None else (prepared(scan), prepared(arrays))
-        self.select_names()
+        arrays.is_wanted[: self._known] = pool.is_wanted
+        self.scan, self.entries = (prepared(scan), prepared(arrays)) if is_pooled else (scan, arrays)
 
     def select_names(self) -> None:
         """Decide which of the names that are new in the table belong in a block."""
-        table, is_hidden = self.scan.names, self._is_hidden
+        table = self.scan.names
         if (count := table.size.item()) > self._known:
-            self.entries.is_wanted[self._known : count] = [
-                name in self._projection and not (is_hidden and is_hidden(name))
-                for name in table.names(np.arange(self._known, count))
-            ]
+            names = table.names(np.arange(self._known, count))
+            self.entries.is_wanted[self._known : count] = _are_wanted(names, self._projection, self._is_hidden)
             self._known = count
 
     def release(self) -> None:

@@ -11,7 +11,7 @@ import numpy as np
 
 from tocsin.index.columns.byte_rows import ByteRows, Int64s, UInt8s
 from tocsin.index.decoding.json_scanner import scan_json
-from tocsin.index.decoding.scan_buffers import FIRST_BYTES, ScanBuffers, ScanSettings
+from tocsin.index.decoding.scan_buffers import FIRST_BYTES, BufferPool, ScanBuffers, ScanSettings
 from tocsin.index.decoding.scan_state import IRREGULARS, UNSCANNED, Scan
 from tocsin.index.events.projection import Projection
 
@@ -56,11 +56,10 @@ class Scanner(NamedTuple):
         offsets: Any = values.offsets
         if offsets.itemsize < 8:
             offsets = ByteRows(values.data, offsets.astype(np.int64)).offsets
-        pool = projection.buffer_pools.setdefault(settings, [])
         try:
-            buffers: ScanBuffers = pool.pop()
+            buffers = BufferPool.of(projection, settings).pop()
         except IndexError:
-            buffers = ScanBuffers(projection, settings, pool)
+            buffers = ScanBuffers(projection, settings, True)
         room = 1
         while not self.kernel(buffers.scan, values.data, offsets, rows, prefix_bytes):
             if not projection.prefixes:  # a growing table may be full for good
@@ -74,7 +73,7 @@ class Scanner(NamedTuple):
                 break
             room *= _GROWTH
             size = room * min(total, FIRST_BYTES) + longest
-            buffers = ScanBuffers(projection, settings, None, len(rows), longest, size, room)
+            buffers = ScanBuffers(projection, settings, False, len(rows), longest, size, room)
         if projection.prefixes:
             buffers.select_names()
         return buffers
