@@ -65,6 +65,49 @@ def test_an_evaluator_is_not_called_for_events_without_its_attribute():
     assert translated.request_event[: translated.size[REQUESTS]].tolist() == [1]
 
 
+COUNTED = [{}, *({"p": p} for p in (None, [], [None, None], {}, [[], []], [{}, {}], 1, [1, 1, 1])), {"p.x": 1}]
+
+
+def test_a_count_that_must_be_positive_is_computed_only_for_events_with_its_path():
+    matcher = opened(*(f"count(p{i}) > 1" for i in range(50)), *(f"count(q{i}) = 2" for i in range(50)))
+    translated = planned(matcher, scanned(matcher, [{"b": 1}, {"p7": [None, None]}, {"q7": [[], {}]}]))[0]
+    assert translated.request_event[: translated.size[REQUESTS]].tolist() == [1, 2]
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        *(f"{relation} {bound}" for relation in ("=", "!=", "<", "<=", ">", ">=") for bound in (-1, 0, 0.5, 1, 2)),
+        *("in (0, 2)", "in (1, 2)", "within (0, 1)", "within (1, 2)", "between 1 and 2", "+ 1 = 1", "exists"),
+        *(f"in {tuple(range(first, 200))}" for first in (0, 1)),
+    ],
+    ids=lambda condition: condition[:16],
+)
+def test_a_count_gives_the_oracles_matches_with_and_without_its_path(condition):
+    events = [decode_event(json.dumps(record).encode()) for record in COUNTED]
+    leaf = parse_filter(f"count(p) {condition}")
+    relaxed = [] if condition.startswith("!=") else [(leaf, "relaxed")]  # that mode has no exclusions
+    for tree, mode in ((leaf, "all"), (Not(leaf), "all"), *relaxed):
+        population = [Subscription("0", tree, mode=mode)]
+        matcher = BlockEngine().open(BlockEngine().build(population))
+        wanted = [e for e, event in enumerate(events) if oracle.best_matches(population, event, None)]
+        for block in (scanned(matcher, COUNTED), EventBlock.from_events(events)):
+            assert matcher.match(block).event.tolist() == wanted, (tree, mode)
+
+
+def test_each_evaluator_gets_its_own_events():
+    matcher = opened(*(f"a{i} % 2 = 1" for i in range(5)))
+    found = matcher.match(scanned(matcher, [{f"a{i % 5}": 1, f"a{(i + 2) % 5}": 2} for i in range(40)]))
+    assert found.subscription.tolist() == [i % 5 for i in range(40)]
+
+
+def test_many_element_paths_with_their_own_names_do_not_project_every_pair():
+    matcher = opened(*(f"any p{i} where (x{i} = 1 and y = 2)" for i in range(100)))
+    assert sum(name.startswith("p") for name in matcher.projection.listed) == 100
+    records = [{"p7": [{"x7": 1, "y": 2}]}, {"p7": [{"x8": 1, "y": 2}]}]
+    assert matcher.match(scanned(matcher, records)).subscription.tolist() == [7]
+
+
 def test_all_fields_are_decoded_at_once_only_if_every_event_needs_them():
     assert opened("* = 1").projection.is_complete
     assert "other" not in opened("a = 1 and * = 1").projection

@@ -24,8 +24,11 @@ from tocsin.schemas.expression import SELF
 from tocsin.schemas.functions.structure import Paths, attributes_of, elements_of
 from tocsin.schemas.records import Event
 
-MAX_PROJECTED_NAMES = 1 << 17
-"""Every name of the nested index is projected below every path. If that gives more names, documents are read."""
+MAX_PROJECTED_NAMES = 1 << 13
+"""Every name of the nested index is projected below every path. If that gives more names, documents are read.
+
+Each update that changes the projection takes a few microseconds per name.
+"""
 
 _FIRST_ENTRIES, _KEPT_ENTRIES, _BYTES_PER_ENTRY = 1 << 11, 1 << 17, 32
 

@@ -17,6 +17,7 @@ from tocsin.index.block.format.layout import (
     ScoreArrays,
 )
 from tocsin.index.block.side_indexes.lookup import SideIndexes
+from tocsin.index.block.translation.count_triggers import add_count_triggers
 from tocsin.index.block.translation.derived import FOLD, LOWER, DerivedAttributes
 from tocsin.index.block.translation.guards import CHEAP, OPAQUE, Guards, derive_guards
 from tocsin.index.block.translation.string_tests import NEEDLES, PATTERNS, StringTables, StringTests
@@ -124,7 +125,7 @@ class SegmentTables:
         names = [str(bytes_value(key)) for key in dictionary.keys]
         derived = DerivedAttributes(names)
         self.families, self.has_derived = derived.families, bool(derived.variants or derived.evaluators)
-        self.evaluators = [*derived.evaluators, *(side.evaluators if side else ())]
+        self.evaluators = [*add_count_triggers(derived.evaluators, names, parts), *(side.evaluators if side else ())]
         nulls, objects = (side.plan.nulls, side.plan.objects) if side else ({}, {})
         bases = [base for base, _, _ in derived.variants]
         triggers = [name for evaluator in self.evaluators for name in evaluator.triggers or ()]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 from tocsin.index.block.chunks.translated_block import EVENTS, HITS, PENDING, REQUESTS, TERMS, Translation
 from tocsin.index.block.side_indexes import truths
 from tocsin.index.block.translation import kernels
@@ -48,11 +50,19 @@ class Translator:
         translated = translation.block
         if count := translated.size.item(REQUESTS):
             event, evaluator = translated.request_event[:count].astype("int64"), translated.request_evaluator[:count]
-            results, numbers = _Results(self._segment, self._scratch, translation), set(evaluator.tolist())
-            for number in sorted(numbers):
-                self._segment.evaluators[number].run(
-                    block, event[evaluator == number] if len(numbers) > 1 else event, results
-                )
+            results = _Results(self._segment, self._scratch, translation)
+            for number, events in _group_requests(evaluator, event):
+                self._segment.evaluators[number].run(block, events, results)
+
+
+def _group_requests(evaluator: Int32s, event: Int64s) -> list[tuple[int, Int64s]]:
+    """Return the evaluators in ascending order, each with its events in their given order."""
+    if len(evaluator) == 1:
+        return [(evaluator.item(), event)]
+    order = evaluator.argsort(kind="stable")
+    evaluator, event = evaluator[order], event[order]
+    cuts = [0, *((evaluator[1:] != evaluator[:-1]).nonzero()[0] + 1).tolist(), len(event)]
+    return [(evaluator.item(start), event[start:stop]) for start, stop in pairwise(cuts)]
 
 
 class _Results:
