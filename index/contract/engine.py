@@ -29,7 +29,7 @@ Parts = Mapping[str, npt.NDArray[np.generic]]
 
 
 class SegmentMatcher(Protocol):
-    """Matches events against one segment. Threads may share an instance; its calls run one at a time."""
+    """Matches events against one segment. Threads may share an instance; only ``block`` runs calls in parallel."""
 
     @property
     def count(self) -> int:
