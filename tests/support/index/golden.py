@@ -70,6 +70,15 @@ RECORDS: dict[str, dict[str, Any]] = {
 DUPLICATES = {id_: {"filter": "carrier = 'B6' and origin = 'JFK'^0.5", "priority": 0.5} for id_ in ("as", "he", "says")}
 """Duplicate subscriptions, which share one posting from format 4 on."""
 
+SINCE_7 = {
+    "count": {"filter": "count(tags) > 2 or count(missing) = 0 and gate exists"},
+    "age": {"filter": "age(day, 'days') > 1"},
+    "distinct": {"filter": "tags exists and tags is distinct from field(note)"},
+    "near": {"filter": "note has 'late' within 2 words of 'gate'"},
+    "inside": {"filter": "origin starts with field(origin)"},
+}
+"""The predicates and functions that format 7 adds."""
+
 ALERTS = {"quiet": {"filter": "origin exists", "alert": {"per": ["origin"], "cooldown": "10m"}}}
 """Subscriptions with a policy, which have a segment of their own from format 7 on."""
 
@@ -107,7 +116,7 @@ def events() -> list[Event]:
 
 def first(format_: int = FORMAT) -> dict[str, dict[str, Any]]:
     """Return the records of the first version in the directory of a format."""
-    return RECORDS | (DUPLICATES if format_ >= 4 else {})
+    return RECORDS | (DUPLICATES if format_ >= 4 else {}) | (SINCE_7 if format_ >= 7 else {})
 
 
 def final(format_: int = FORMAT) -> list[Subscription]:
