@@ -142,6 +142,10 @@ def spark_settings(settings: Settings, jars: list[Path], scratch: Path | None = 
         "spark.sql.adaptive.enabled": "false",
         # Delete shuffle files after each micro-batch instead of at the driver's next garbage collection.
         "spark.sql.classic.shuffleDependency.fileCleanup.enabled": "true",
+        # A shard's rows include its timings, so a task that reruns after the loss of an executor has another checksum.
+        # Spark would fail the query for that, although a merging task reads each task's rows from one attempt only.
+        "spark.sql.shuffle.orderIndependentChecksum.enabled": "false",
+        "spark.sql.shuffle.orderIndependentChecksum.enableFullRetryOnMismatch": "false",
         # Otherwise a task waits up to 3 s for the executor that last read its partition.
         "spark.locality.wait": "0s",
         "spark.ui.enabled": str(job.spark_ui).lower(),
