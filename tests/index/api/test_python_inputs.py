@@ -108,7 +108,7 @@ def test_a_record_keeps_its_field_names_at_any_depth(record):
         *((pd.Series([1, 2]), [1, 2]), (pd.array([1, None]), [1, None]), (pd.Index(["a"]), ["a"])),
         *((pd.Index(np.float32([19.99])), [19.99]), (pa.chunked_array([[MINUTE]]), [60]), (pa.scalar(None), None)),
     ],
-    ids=repr,
+    ids=lambda value: type(value).__name__,
 )
 def test_values_of_libraries_are_converted(value, expected):
     assert as_json({"v": value}) == {"v": expected}

@@ -22,6 +22,7 @@ from tocsin.index.storage import array_file
 from tocsin.index.storage.array_file import FORMAT, open_arrays, write_arrays
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.index.storage.files import DamagedFile
+from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.expression import And, In, Not, NotIn, Range
 from tocsin.schemas.records import Subscription
@@ -73,7 +74,10 @@ def test_subscriptions_round_trip_in_id_order(written: tuple[IndexDirectory, str
 def test_the_body_and_its_columns_cover_every_field_of_a_subscription() -> None:
     fields = {field.name for field in msgspec.structs.fields(Subscription)}
     assert {*Body.__struct_fields__, "id", "labels", "topic", "alert"} == fields
-    assert all(getattr(FULL, f.name) != f.default for f in msgspec.structs.fields(Subscription))
+    full = msgspec.structs.replace(FULL, alert=AlertPolicy(("a",), cooldown=60_000_000))  # needs a segment of its own
+    assert all(getattr(full, f.name) != f.default for f in msgspec.structs.fields(Subscription))
+    rows = Segment.build(OracleEngine(), [full]).rows
+    assert [rows.subscription(0), *rows.subscriptions()] == [full, full]
 
 
 def test_arrays_are_aligned_read_only_views_of_one_map(written: tuple[IndexDirectory, str]) -> None:

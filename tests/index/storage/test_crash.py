@@ -211,14 +211,14 @@ def test_only_the_storage_layer_modifies_files() -> None:
     for path in sorted(LIBRARY.rglob("*.py")):
         if path.name in ("files.py", "local_files.py", "remote_files.py", "failpoints.py"):
             continue
-        if path.name in ("permissions.py", "transfer_files.py"):  # only empty folders and spool files
+        if path.name in ("permissions.py", "transfer_files.py", "packing.py"):  # empty folders, spools, private copies
             continue
         if path.parent == LIBRARY / "jit":  # compiled kernels are not part of an index directory
             continue
         for call in calls(path):
             name = call.func.attr if isinstance(call.func, ast.Attribute) else getattr(call.func, "id", "")
             owner = call.func.value if isinstance(call.func, ast.Attribute) else None
-            ours = isinstance(owner, ast.Name) and owner.id in ("files", "np", "local_files")
+            ours = isinstance(owner, ast.Name) and owner.id in ("files", "np", "local_files", "copy")
             in_memory = name == "copy" and len(call.args) == (owner is None)  # array.copy() or copy(value)
             assert ours or in_memory or name not in {*CHANGING, "open"} or _opens_something_else(call), (
                 f"{path}, line {call.lineno}: {name}"

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from tests.support import strategies
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription, encode_event, encode_subscription
+from tocsin.schemas.codecs.registry.framing import json_body
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.validation.check import check_subscription
@@ -106,7 +107,7 @@ def test_a_damaged_event_is_rejected_or_valid(event: Event, rng: random.Random) 
             decoded = decode_event(value)
         except ValidationError:
             continue
-        assert is_json(value)
+        assert is_json(json_body(value, "event")), "damage can look like a registry's prefix"
         for name, values in decoded.attributes.items():
             assert values
             assert typed_repr(distinct_values(values)) == typed_repr(values)

@@ -99,7 +99,7 @@ def test_events_are_decoded_with_the_registry_settings_of_the_job(monkeypatch: p
 
     monkeypatch.setenv("TOCSIN_REGISTRY_USER", "me:secret")
     monkeypatch.setattr(sample, "connect", lambda settings: {settings.topics.events})
-    monkeypatch.setattr(sample, "_latest", lambda settings, size: [])
+    monkeypatch.setattr(sample, "_retained", lambda settings: {})
     monkeypatch.setattr(sample, "event_decoder", decoder)
     overrides = [
         "events.format=avro_registry",

@@ -153,7 +153,7 @@ def test_chunk_results_are_written_in_block_order(density: float) -> None:
         single = sorted((first + e, -(o % 5), o) for e, o in zip(event.tolist(), ordinal.tolist(), strict=True))
         columns = np.array(single, np.int64).reshape(-1, 3).T
         found = MatchRows(columns[0].astype(np.int32), columns[2].astype(np.int32), -columns[1])
-        parts.append(SortedPart.of(found, first, size))
+        parts.append(SortedPart(first, found._replace(event=found.event - first).matches(size)))
         expected += [(int(order[first + e]), -(o % 5), o) for e, o in zip(*np.nonzero(matched.T), strict=True)]
     assert [
         (e, -s, o) for e, o, s in _as_tuples(write_matches(parts, EventOrder(order, np.array(cuts), True)))
