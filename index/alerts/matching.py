@@ -28,9 +28,7 @@ def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = Non
     TooManyMatches
         The block has more than one event, and more than ``most`` matches or observed keys.
     """
-    if block.top.any():
-        block = block.take(np.arange(block.size))
-        block.top[:] = 0
+    block = block.without_top()
     found, keys = snapshot.match(block, most), BlockKeys(block)
     is_bounded = most is not None and block.size > 1
     shapes, shape_of_match = _shapes(snapshot, found)

@@ -157,6 +157,14 @@ class EventBlock:
                 taken.__dict__[name] = self.__dict__[name]
         return taken
 
+    def without_top(self) -> EventBlock:
+        """Return the same events without a top-k limit, so that matching finds all of their matches."""
+        if not self.top_range[1]:
+            return self
+        block = self.take(np.arange(self.size))
+        block.top[:] = 0
+        return block
+
     def part(self, start: int, stop: int) -> EventBlock:
         """Return the events ``start`` to ``stop`` with only their own terms, because much work is done per term."""
         return self._compact(np.arange(start, stop))

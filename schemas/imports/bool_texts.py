@@ -12,7 +12,14 @@ from tocsin.schemas.expression import And, Contains, Expression, Keywords, Near,
 from tocsin.schemas.functions.texts import split_words
 from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query, any_of
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
-from tocsin.schemas.imports.bool_values import as_text, equals_any, guess_kind, note_two_readings, unquote
+from tocsin.schemas.imports.bool_values import (
+    as_text,
+    equals_any,
+    guess_kind,
+    note_two_readings,
+    unquote,
+    unquote_exactly,
+)
 from tocsin.schemas.imports.parts import TypeMismatch, combine, text_leaf, unsupported_error
 from tocsin.schemas.limits import describe_value
 from tocsin.schemas.validation.record_leaves import MAX_DISTANCE
@@ -120,9 +127,7 @@ class TextSearch:
             return self.whole_value(field, term)
         if _EMOJI.fullmatch(term):
             return Contains(field.attribute, term)
-        values = (
-            [one for one in unquote(term) if as_text(one) == term] if written is None else unquote(as_text(written))
-        )
+        values = unquote_exactly(term) if written is None else unquote(as_text(written))
         exact = [self.whole_value(field._replace(kind=None), one) for one in values]
         return any_of([*exact, Keywords(field.attribute, any=(term,))])
 

@@ -59,7 +59,7 @@ def equals_any(field: Field, values: Sequence[Value], weight: float | None, path
     if field.kind == "boolean":
         return _in(field.attribute, [form for value in values for form in _boolean_forms(value, path)], weight)
     texts = [field.normalise(as_text(value)) for value in values]
-    unquoted = [one for text in texts for one in unquote(text) if as_text(one) == text]
+    unquoted = [one for text in texts for one in unquote_exactly(text)]
     if field.terms == field.attribute:
         return _in(field.attribute, [*texts, *unquoted], weight)
     return combine(
@@ -179,6 +179,11 @@ def unquote(value: Value) -> list[Value]:
         return []
     found = _BOOLEANS.get(value, _as_number(value))
     return [] if found is None else [found]
+
+
+def unquote_exactly(text: str) -> list[Value]:
+    """Return the number or boolean that is written exactly like this, if any."""
+    return [value for value in unquote(text) if as_text(value) == text]
 
 
 def _as_number(value: Value) -> Number | None:

@@ -29,7 +29,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
@@ -170,14 +170,9 @@ class TransactionalOutput:
         TocsinError
             As for `commit`.
         """
-
-        def fill() -> None:
-            self._writer.letters = Counter()
-            self._writer.write(part)
-
         with self._busy:
             offsets_committed_at = self._committed_at
-            self._transact(fill)
+            self._transact(lambda: self._write(part))
             self._committed_at = offsets_committed_at  # or frequent calls would keep `keep_alive` from ever being due
         return self._writer.letters
 
@@ -192,11 +187,8 @@ class TransactionalOutput:
         began = time.monotonic()
 
         def fill() -> None:
-            self._writer.letters = Counter()
-            self._writer.write(part)
-            self._reach("produced")
-            call_with_retries(self._send_offsets, offsets, metadata)
-            self._reach("offsets-sent")
+            self._write(part)
+            self._add_offsets(offsets, metadata)
 
         with self._busy:
             self._transact(fill)
@@ -261,11 +253,8 @@ class TransactionalOutput:
         """Write a part in a transaction of its own."""
 
         def fill() -> None:
-            self._writer.letters = Counter()
-            self._writer.write(parts.rows())
-            self._reach("produced")
-            call_with_retries(self._send_offsets, parts.offsets)
-            self._reach("offsets-sent")
+            self._write(parts.rows())
+            self._add_offsets(parts.offsets)
 
         self._transact(fill)
         self._reach("committed")
@@ -348,8 +337,20 @@ class TransactionalOutput:
     def _reach(self, place: str) -> None:
         failpoints.reach(f"{self._query}.{place}")
 
+    def _write(self, rows: Iterable[Row]) -> None:
+        """Write a transaction's rows. Each attempt counts its dead letters from zero."""
+        self._writer.letters = Counter()
+        self._writer.write(rows)
+
+    def _add_offsets(self, end: Offsets, metadata: str = "") -> None:
+        """Add offsets to a transaction whose rows are written."""
+        self._reach("produced")
+        call_with_retries(self._send_offsets, end, metadata)
+        self._reach("offsets-sent")
+
     def _send_offsets(self, end: Offsets, metadata: str = "") -> None:
-        extra = (metadata or self.metadata,) if metadata or self.metadata else ()
+        metadata = metadata or self.metadata
+        extra = (metadata,) if metadata else ()
         positions = [TopicPartition(*self._source.locate(slot), end[slot], *extra) for slot in sorted(end)]
         self._producer.send_offsets_to_transaction(positions, self._group.consumer_group_metadata(), REQUEST_SECONDS)
 

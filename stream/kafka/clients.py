@@ -284,6 +284,12 @@ def retry_transient(ask: Callable[[], Answer], seconds: float | None = None) -> 
         time.sleep(0.02)
 
 
+def has_transient_cause(error: Exception) -> bool:
+    """Return whether an error was raised from one of the `TRANSIENT_ERRORS`."""
+    cause = error.__cause__
+    return isinstance(cause, KafkaException) and cause.args[0].code() in TRANSIENT_ERRORS
+
+
 def committed_offsets(group: Consumer, topic: str, partitions: Iterable[int]) -> Offsets:
     """Return the committed offsets of a consumer's group, omitting partitions that have none.
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from confluent_kafka import KafkaException
-
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.query_names import state_topic_of
@@ -30,8 +28,7 @@ def open_state_topic(settings: Settings, ends: clients.BrokerMetadata, log: LogF
         for right in ("Read", "Write"):
             check_topic_acl(settings, ends, name, right)
     except TocsinError as error:
-        cause = error.__cause__
-        if isinstance(cause, KafkaException) and cause.args[0].code() in clients.TRANSIENT_ERRORS:
+        if clients.has_transient_cause(error):
             raise
         log(
             f"warning: running without the state topic {name}, so a rebuilt index can differ from the present one. The "

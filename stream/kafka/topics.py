@@ -59,8 +59,19 @@ def ensure_state_topic(settings: Settings) -> None:
     _ensure(settings, {state_topic_of(settings): COMPACTED}, partitions=1)
 
 
+def create_alert_topic(settings: Settings) -> None:
+    """Create the alert log if it is missing. One partition orders its records.
+
+    Raises
+    ------
+    TocsinError
+        The brokers do not respond or reject the request.
+    """
+    _ensure(settings, {alert_topic_of(settings): RETAINED}, partitions=1)
+
+
 def ensure_alert_topic(settings: Settings) -> None:
-    """Create the alert log if it is missing, and check that Kafka keeps its records. One partition orders them.
+    """Create the alert log if it is missing, and check that Kafka keeps its records.
 
     Raises
     ------
@@ -68,7 +79,7 @@ def ensure_alert_topic(settings: Settings) -> None:
         As for `ensure_topics`.
     """
     name, client = alert_topic_of(settings), admin(settings)
-    _ensure(settings, {name: RETAINED}, partitions=1)
+    create_alert_topic(settings)
     for setting, wanted in RETAINED.items():
         try:
             found = _setting(client, settings, name, setting)

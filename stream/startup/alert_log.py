@@ -14,7 +14,7 @@ from tocsin.stream.config.query_names import ALERTS, alert_topic_of, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topic_identity import TopicIdentity
-from tocsin.stream.kafka.topics import ensure_alert_topic
+from tocsin.stream.kafka.topics import create_alert_topic
 
 
 class AlertLog(NamedTuple):
@@ -27,7 +27,7 @@ class AlertLog(NamedTuple):
 def create_alert_log(settings: Settings) -> None:
     """Create the topic if possible, before the producers read its size limit. `open_alert_log` reports any problem."""
     with suppress(TocsinError):
-        ensure_alert_topic(settings)
+        create_alert_topic(settings)
 
 
 def open_alert_log(settings: Settings, ends: clients.BrokerMetadata, log: LogFunction) -> AlertLog:
@@ -41,8 +41,7 @@ def open_alert_log(settings: Settings, ends: clients.BrokerMetadata, log: LogFun
     try:
         output = AlertOutput.open(settings, ends)
     except TocsinError as error:
-        cause = error.__cause__
-        if isinstance(cause, KafkaException) and cause.args[0].code() in clients.TRANSIENT_ERRORS:
+        if clients.has_transient_cause(error):
             raise
         reason = (
             f"the job cannot use its alert log {alert_topic_of(settings)}; correct this and restart the job: {error}"

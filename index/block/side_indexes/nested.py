@@ -80,7 +80,7 @@ class CountTests:
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""
-        block = without_top(block)
+        block = block.without_top()
         row, needed, start, user = (read_only(self._parts, name) for name in ("row", "count", "user_start", "user"))
         for first, _, found in match_in_batches(self._matcher, block):
             event, arg = found.event.astype(np.int64) + first, found.subscription.astype(np.int64)
@@ -90,14 +90,6 @@ class CountTests:
             pairs, counts = np.unique(pairs, return_counts=True)
             pairs = pairs[counts >= needed[pairs.astype(np.int32)]]
             truths.add(pairs >> 32, row[pairs.astype(np.int32)])
-
-
-def without_top(block: EventBlock) -> EventBlock:
-    """Return the block for a nested index, which must find all matches."""
-    if block.top_range[1]:
-        block = block.take(np.arange(block.size))
-        block.top[:] = 0
-    return block
 
 
 def parts_below(parts: Parts, prefix: str) -> Parts:

@@ -13,7 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.block.side_indexes.evaluator import Evaluator, projection_of, triggers_of
-from tocsin.index.block.side_indexes.nested import Build, Open, match_in_batches, parts_below, put_below, without_top
+from tocsin.index.block.side_indexes.nested import Build, Open, match_in_batches, parts_below, put_below
 from tocsin.index.block.side_indexes.truths import Truths, on_candidates
 from tocsin.index.columns.byte_rows import ByteRows, UInt8s
 from tocsin.index.columns.slices import starts_of
@@ -123,7 +123,7 @@ class ProximityTests:
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""
-        block = without_top(block)
+        block = block.without_top()
         for first, _, found in match_in_batches(self._matcher, block):
             event, predicate = found.event.astype(np.int64) + first, found.subscription.astype(np.int64)
             attribute = self._predicates.attribute[predicate]

@@ -33,10 +33,10 @@ from tocsin.schemas.expression import (
     StartsWith,
 )
 from tocsin.schemas.filters.like import literal_glob
-from tocsin.schemas.imports.bool_values import as_text, unquote
+from tocsin.schemas.imports.bool_values import as_text, unquote_exactly
 from tocsin.schemas.imports.parts import combine, next_depth, unsupported_error
 from tocsin.schemas.imports.sigma.modifiers import ANY_FIELD_NAME
-from tocsin.schemas.values import Value, distinct_values
+from tocsin.schemas.values import distinct_values
 
 _ANY_FIELD: Final = Derive(FIELDS, "")
 _ANY_TEXT: Final = types.SpecialChars.WILDCARD_MULTI
@@ -113,7 +113,7 @@ def _keyword_tests(value: types.SigmaType) -> Iterator[Expression]:
     elif isinstance(value, types.SigmaString):
         yield from _text_tests(_ANY_FIELD, [_ANY_TEXT, *value.s, _ANY_TEXT], _ignores_case(value))
         if not value.contains_special():
-            yield from (In(_ANY_FIELD, (number,)) for number in _spelled(str(value)))
+            yield from (In(_ANY_FIELD, (number,)) for number in unquote_exactly(str(value)))
     elif type(value) is types.SigmaNumber:
         yield from _keyword_tests(types.SigmaString(str(value)))
     elif isinstance(value, types.SigmaRegularExpression | types.SigmaCIDRExpression):
@@ -197,12 +197,7 @@ def _equal(attribute: Attribute, text: str, ignore_case: bool) -> Iterator[Expre
         yield In(Derive("lower", attribute), (text.lower(),))
     else:
         yield In(attribute, (text,))
-    yield from (In(attribute, (value,)) for value in _spelled(text.lower() if ignore_case else text))
-
-
-def _spelled(text: str) -> list[Value]:
-    """Return the number or the boolean that is written exactly like this, if there is one."""
-    return [value for value in unquote(text) if as_text(value) == text]
+    yield from (In(attribute, (value,)) for value in unquote_exactly(text.lower() if ignore_case else text))
 
 
 def _ignores_case(value: types.SigmaString) -> bool:
