@@ -1,4 +1,4 @@
-"""Every example in ``docs/filters.md`` behaves as documented."""
+"""Every example in ``docs/filters.md`` and ``tests/data/filter-examples.md`` behaves as documented."""
 
 from __future__ import annotations
 
@@ -19,16 +19,17 @@ from tocsin.schemas.functions.instants import parse_instant
 from tocsin.schemas.records import Event
 
 PAGE = (Path(__file__).parents[3] / "docs" / "filters.md").read_text(encoding="utf-8")
+MORE = (Path(__file__).parents[2] / "data" / "filter-examples.md").read_text(encoding="utf-8")
 
 
-def blocks(kind: str) -> list[str]:
+def blocks(kind: str, page: str = PAGE) -> list[str]:
     """Return the fenced blocks of one kind."""
-    return re.findall(rf"^```{kind}\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+    return re.findall(rf"^```{kind}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
 
 
-def examples() -> Iterator[tuple[str, list[tuple[str, str]]]]:
+def examples(page: str = PAGE) -> Iterator[tuple[str, list[tuple[str, str]]]]:
     """Yield each filter with its pairs of documented result and event."""
-    for block in blocks("filter"):
+    for block in blocks("filter", page):
         text, *rest = re.split(r"^(matches.*?|does not match) +(?=\{)", block, flags=re.MULTILINE)
         yield text, list(zip(rest[::2], rest[1::2], strict=True))
 
@@ -42,7 +43,7 @@ def event_of(text: str) -> Event:
 def verdicts() -> list[Any]:
     return [
         pytest.param(text, expected, event, id=f"{' '.join(text.split())[:40]} {expected} {event.strip()}")
-        for text, pairs in examples()
+        for text, pairs in examples(PAGE + MORE)
         for expected, event in pairs
     ]
 
@@ -98,7 +99,7 @@ def test_the_page_shows_every_function() -> None:
 
 
 def invalid_examples() -> list[list[str]]:
-    return [re.split(r"  +", line) for block in blocks("invalid") for line in block.splitlines()]
+    return [re.split(r"  +", line) for block in blocks("invalid", PAGE + MORE) for line in block.splitlines()]
 
 
 @pytest.mark.parametrize(("text", "code", "place"), invalid_examples())
