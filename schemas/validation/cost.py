@@ -1,7 +1,18 @@
 """The estimated cost of evaluating a subscription on one event, and its limit ``limits.cost``.
 
 The unit is an ordinary regular expression on 1 KB of text, about 10 microseconds. Predicates that the index looks up,
-such as equalities, ranges and keywords, are free. ``docs/sizing.md`` has the measurements behind the constants.
+such as equalities, ranges and keywords, are free.
+
+The constants rest on these CPU times of ``PatternSet.matching`` on 1,000 random lower-case letters and spaces::
+
+    pattern               cost  microseconds
+    .*error.*[0-9]+          1             9
+    .{0,100}                 3             8
+    .*foo.{0,100}bar.*       3            12
+    .*e.{0,100}bar.*        33         1,100
+    .*a.{500}x             159         2,400
+    .*[a-m].{100}x         393         5,500
+    .*[a-m].{500}x       1,959        18,000
 """
 
 from __future__ import annotations
