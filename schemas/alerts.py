@@ -16,6 +16,11 @@ MAX_COUNT: Final = 1_000
 MAX_EPOCH_LENGTH: Final = 256
 MAX_DAYS: Final = 3_650
 
+MIN_MEMORY_BYTES: Final = 100_000
+DEFAULT_MEMORY_BYTES: Final = 500_000_000
+MAX_MEMORY_BYTES: Final = 100_000_000_000
+"""The range and the default of the limit on what policies remember, in a job and in a matcher."""
+
 FOREVER: Final = 2**61
 """The cooldown ``forever`` in microseconds. Adding it to any time stays within 64 bits."""
 

@@ -41,7 +41,10 @@ class Limits(msgspec.Struct, frozen=True, kw_only=True):
     ] = 10_000
     list_length: Annotated[
         Annotated[int, Meta(ge=1)],
-        Meta(description="Maximum number of values in one list of an expression, or in one event attribute."),
+        Meta(
+            description="Maximum number of values in one list of an expression, and of distinct values in one event "
+            "attribute."
+        ),
     ] = 20_000
     attribute_length: Annotated[
         Annotated[int, Meta(ge=1)],

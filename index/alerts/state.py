@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
-from typing import Any, NamedTuple, Self
+from typing import Any, Self
 
 import msgspec
 import numpy as np
@@ -16,25 +16,14 @@ from tocsin.index.alerts.kernels import apply_steps, fire_timers, link_entries
 from tocsin.index.alerts.messages import AlertEvent, Definition, Firing
 from tocsin.index.alerts.steps import FlatEvents, decode_last_match, flatten
 from tocsin.index.reference.alert_oracle import RETENTION
-from tocsin.schemas.alerts import decode_policy
+from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES, decode_policy
 from tocsin.schemas.records import AlertStatus
-
-MIN_MEMORY_BYTES, DEFAULT_MEMORY_BYTES, MAX_MEMORY_BYTES = 100_000, 500_000_000, 100_000_000_000
 
 _STATUSES: dict[int, AlertStatus] = {at.FIRING: "firing", at.SILENT: "silent", at.ENDED: "resolved"}
 _POLICY_COLUMNS = [at.COOLDOWN, at.COUNT, at.WITHIN, at.IS_DISTINCT, at.ON_CHANGE, at.FOR, at.SILENCE, at.RESOLVED]
 _DEFINED_COLUMNS = [*_POLICY_COLUMNS, at.LIFETIME, at.NOT_BEFORE, at.NOT_AFTER, at.IS_LIVE]
 _STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED]
 _definitions_decoder = msgspec.msgpack.Decoder(tuple[list[Definition | None], list[int], list[int]])
-
-
-class AlertStatistics(NamedTuple):
-    """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set."""
-
-    keys: int
-    alerts: int
-    suppressed: int
-    evicted: int
 
 
 class AlertState:
@@ -91,14 +80,8 @@ class AlertState:
         """A time before which `advance` reports nothing, or None if no deadline is pending."""
         return int(self._tables.timers[0, 0]) if self._tables.counters[at.TIMERS] else None
 
-    def statistics(self, id_: bytes) -> AlertStatistics | None:
-        """Return the statistics of a subscription, or None if there is none with this id."""
-        return (
-            AlertStatistics(*self._tables.rules[self._slots[id_], _STATISTICS].tolist()) if id_ in self._slots else None
-        )
-
     def all_statistics(self) -> tuple[list[Definition | None], at.Int64s]:
-        """Return a copy of each slot's subscription, and its `AlertStatistics` as a row of an array."""
+        """Return a copy of each slot's subscription, and a row with its keys, alerts, suppressions and evictions."""
         return list(self._definitions), self._tables.rules[: len(self._definitions), _STATISTICS]
 
     def update(self, changed: Sequence[Definition], removed: Iterable[bytes] = ()) -> None:

@@ -12,12 +12,12 @@ import msgspec
 from tocsin.index.alerts.changes import ChangeTracker
 from tocsin.index.alerts.matching import match_policies
 from tocsin.index.alerts.messages import AlertEvent, Firing
-from tocsin.index.alerts.state import MAX_MEMORY_BYTES, MIN_MEMORY_BYTES, AlertState
+from tocsin.index.alerts.state import AlertState
 from tocsin.index.api.results import Alert
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.array_file import ArrayFile
-from tocsin.schemas.alerts import encode_policy
+from tocsin.schemas.alerts import MAX_MEMORY_BYTES, MIN_MEMORY_BYTES, encode_policy
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import Subscription

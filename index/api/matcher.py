@@ -11,7 +11,6 @@ from typing import Any, Self
 import numpy as np
 
 from tocsin.index.alerts.messages import AlertEvent
-from tocsin.index.alerts.state import DEFAULT_MEMORY_BYTES
 from tocsin.index.api import conversion
 from tocsin.index.api.alerting import MatcherAlerts, alert_events
 from tocsin.index.api.compile_notice import report_first_compilation
@@ -33,6 +32,7 @@ from tocsin.index.jit.locks import delay_fork
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath
 from tocsin.schemas import records
+from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits

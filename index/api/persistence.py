@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import msgspec
 
-from tocsin.index.alerts.state import DEFAULT_MEMORY_BYTES, AlertState
+from tocsin.index.alerts.state import AlertState
 from tocsin.index.api.memory_index import MemoryIndex, live_subscriptions
 from tocsin.index.contract.engine import Engine
 from tocsin.index.engines import ENGINES, engine_named
@@ -21,6 +21,7 @@ from tocsin.index.storage import files
 from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, write_arrays
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
 from tocsin.index.storage.files import DamagedFile
+from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import analyser
 

@@ -18,12 +18,18 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.alerts import encode_policy, parse_policy
 from tocsin.schemas.expression import And
 from tocsin.schemas.records import Event, Subscription
+from tocsin.stream.counts.store import AlertCount
 
 
 def state_of(policies, limit=10**9):
     state = AlertState(limit)
     state.update([Definition(id_, encode_policy(parse_policy(policy))) for id_, policy in policies.items()])
     return state
+
+
+def statistics(state, id_):
+    subscriptions, rows = state.all_statistics()
+    return AlertCount(id_.decode(), *rows[subscriptions.index(state.get(id_))].tolist())
 
 
 def event(key, ids, minute=0, values=b""):
@@ -38,9 +44,9 @@ def test_unbounded_keys_evict_only_the_oldest_of_their_own_subscription():
     for start in range(0, 20_000, 500):
         state.process([event("hot", [b"flood"]), *(event(key, [b"flood"]) for key in range(start, start + 500))])
         assert state.size <= 128_000 + 128
-    flood = state.statistics(b"flood")
+    flood = statistics(state, b"flood")
     assert (flood.keys + flood.evicted, flood.suppressed, state.evicted) == (20_001, 39, flood.evicted)
-    assert state.statistics(b"modest") == (100, 100, 0, 0)
+    assert statistics(state, b"modest") == AlertCount("modest", 100, 100, 0, 0)
     assert not state.process([*(event(key, [b"modest"]) for key in range(100)), event(19_999, [b"flood"])])
     assert state.process([event(0, [b"flood"])])
 
@@ -67,7 +73,7 @@ def test_long_keys_and_windows_count_towards_the_limit():
     for key in range(30):
         state.process([event(f"{key}" * 200_000, [b"long"]), event(key, [b"wide"], 0, np.arange(999).tobytes())])
     assert state.size < 300_000 + 40_000
-    assert state.statistics(b"modest").evicted == 0
+    assert statistics(state, b"modest").evicted == 0
     assert len(state.process([event(29, [b"wide"], 0, np.arange(998, 1000).tobytes())])) == 1
 
 
@@ -90,7 +96,7 @@ def test_removed_subscriptions_and_expired_keys_free_their_memory():
         assert len(state.process([event("a", ids)])) == 600
     assert len(state.all_statistics()[0]) <= 2_400
     list(state.advance(61 * MINUTE))
-    assert (state.size, state.statistics(ids[0]).keys) == (0, 0)
+    assert (state.size, statistics(state, ids[0]).keys) == (0, 0)
 
 
 @pytest.mark.parametrize("seed", range(3))

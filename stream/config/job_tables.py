@@ -1,0 +1,198 @@
+"""The settings for how the job runs, matches and is monitored."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+import msgspec
+from msgspec import Meta
+
+from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES, MAX_MEMORY_BYTES, MIN_MEMORY_BYTES
+from tocsin.schemas.codecs.event_parts import TOP_LIMIT
+from tocsin.stream.config.setting_types import (
+    INT32_MAX,
+    MAX_COUNT,
+    MAX_SHARDS,
+    Count,
+    Engine,
+    IndexFolder,
+    Listen,
+    LocalFolder,
+    Master,
+    Seconds,
+    Text,
+)
+
+
+class Metrics(msgspec.Struct, frozen=True, kw_only=True):
+    """The HTTP endpoint for metrics and health checks."""
+
+    listen: Annotated[
+        Listen,
+        Meta(
+            description="Host and port for /metrics (Prometheus), /healthz and /readyz. Port 0 picks a free port, "
+            "which the job logs at startup and tocsin status shows. For scraping, use a fixed address such as "
+            "0.0.0.0:9404. An empty value disables the endpoint."
+        ),
+    ] = "127.0.0.1:0"
+    stall_seconds: Annotated[
+        Seconds,
+        Meta(
+            description="How long a micro-batch may run without committing anything before /healthz and /readyz "
+            "report the job as stalled. Set it above the duration of the slowest normal micro-batch."
+        ),
+    ] = 120.0
+
+
+class Job(msgspec.Struct, frozen=True, kw_only=True):
+    """The streaming job."""
+
+    name: Annotated[
+        Text,
+        Meta(
+            description="Name of the job, and the prefix of its consumer groups and transactional ids. Concurrent jobs "
+            "need different names: a second job with the same name fences the first."
+        ),
+    ] = "tocsin"
+    index_dir: Annotated[
+        IndexFolder,
+        Meta(description="Folder or object store URL of the index. On a cluster, all hosts must share the folder."),
+    ] = "tocsin-data/index"
+    checkpoint_dir: Annotated[
+        LocalFolder,
+        Meta(
+            description="Folder for Spark's checkpoints. It must be a folder even if the index is in an object store."
+        ),
+    ] = "tocsin-data/checkpoint"
+    engine: Annotated[
+        Engine,
+        Meta(
+            description="The matching engine. block supports every subscription. The others implement published "
+            "algorithms, and a subscription that they cannot express becomes a dead letter. Changing the engine "
+            "requires rebuilding the index."
+        ),
+    ] = "block"
+    shards: Annotated[
+        Annotated[int, Meta(ge=1, le=MAX_SHARDS)],
+        Meta(
+            description="Number of shards that subscriptions are split into, by a hash of their ids. Each shard is "
+            "matched by its own task and the results are merged, so small micro-batches use more cores and the "
+            "notifications stay the same. Changing the number requires rebuilding the index."
+        ),
+    ] = 1
+    top: Annotated[
+        Annotated[int, Meta(ge=0, le=TOP_LIMIT)],
+        Meta(description="Top-k limit on the matches of an event that has no $top. 0 returns all matches."),
+    ] = 0
+    emit: Annotated[
+        Literal["match", "event"],
+        Meta(
+            description="match: one notification per match, keyed by subscription id. event: one notification per "
+            "event, listing its matches by descending score."
+        ),
+    ] = "match"
+    include_event: Annotated[bool, Meta(description="Whether notifications include the event's body.")] = False
+    master: Annotated[Master, Meta(description="Spark master URL, for example local[*] or spark://host:7077.")] = (
+        "local[*]"
+    )
+    commit: Annotated[
+        Literal["driver", "tasks", "auto"],
+        Meta(
+            description="Who writes the notifications to Kafka. driver: the driver, in one transaction for all "
+            "partitions. tasks: each task, in a transaction for its own partition, which scales with the executors. "
+            "auto: the driver for small micro-batches, which keeps the latency low, and the tasks for large ones."
+        ),
+    ] = "driver"
+    max_events_per_batch: Annotated[
+        Count | None,
+        Meta(
+            description="Maximum number of events in a micro-batch. Unset: as many as the job matches in about two "
+            "seconds, between 20,000 and 5 million."
+        ),
+    ] = None
+    max_bytes_at_once: Annotated[
+        Count,
+        Meta(description="Approximate limit on the bytes of input records that Spark passes to a worker at once."),
+    ] = 16_000_000
+    max_matches_at_once: Annotated[
+        Count,
+        Meta(
+            description="Approximate limit on the matches that a worker holds in memory, and on the notifications in "
+            "one transaction. A larger micro-batch is committed in several transactions. An event is never split, so "
+            "a single event can exceed the limit."
+        ),
+    ] = 500_000
+    max_subscriptions_per_batch: Annotated[
+        Count, Meta(description="Maximum number of subscription records in a micro-batch.")
+    ] = 500_000
+    causality_timeout_seconds: Annotated[
+        Seconds,
+        Meta(
+            description="How long a micro-batch of events waits for previously acknowledged subscriptions to be "
+            "indexed. The job exits with an error after this time."
+        ),
+    ] = 120.0
+    metrics_interval_seconds: Annotated[Seconds, Meta(description="Interval between metrics lines in the log.")] = 5.0
+    metrics_file: Annotated[
+        Text | None, Meta(description="File that metrics are appended to as JSON lines. Unset: no file.")
+    ] = None
+    log_file: Annotated[
+        Text,
+        Meta(
+            description="Log file for Spark and the Kafka clients. It is rotated at 20 MB, and two old files are kept. "
+            "The raw output of the JVM, the Python workers and the merge process goes to the same path plus .output."
+        ),
+    ] = "tocsin-data/spark.log"
+    log_format: Annotated[
+        Literal["text", "json"],
+        Meta(description="Log format on stderr and in log_file. text: plain lines. json: one JSON object per line."),
+    ] = "text"
+    transaction_timeout_ms: Annotated[
+        Annotated[int, Meta(ge=1000, le=INT32_MAX)],
+        Meta(
+            description="Time after which the brokers abort an unfinished transaction of the job. It must not exceed "
+            "the brokers' transaction.max.timeout.ms."
+        ),
+    ] = 60_000
+    heartbeat_seconds: Annotated[
+        Annotated[float, Meta(ge=0, le=1_000_000_000)],
+        Meta(
+            description="Idle time after which the job runs a tiny task to keep the Python workers alive. Spark stops "
+            "workers after 60 idle seconds, which would delay the next event. 0 disables the heartbeat."
+        ),
+    ] = 20.0
+    registry_failure: Annotated[
+        Literal["wait", "dead-letter"],
+        Meta(
+            description="What to do with a record while the schema registry is unavailable. wait: retry its "
+            "micro-batch until the registry responds. dead-letter: make the record a dead letter."
+        ),
+    ] = "wait"
+    spool_bytes: Annotated[
+        Annotated[int, Meta(ge=0, le=MAX_COUNT)],
+        Meta(
+            description="Bytes of output that a task returns to the driver directly; all tasks together return at "
+            "most 16 times as much. The rest is spooled to a file."
+        ),
+    ] = 8_000_000
+    spark_ui: Annotated[bool, Meta(description="Whether to serve Spark's web UI. The job logs its URL.")] = False
+    alert_memory_bytes: Annotated[
+        Annotated[int, Meta(ge=MIN_MEMORY_BYTES, le=MAX_MEMORY_BYTES)],
+        Meta(
+            description="Limit on what alert policies remember, in the driver's memory. A key takes at least 128 "
+            "bytes, and the driver can briefly need three times the limit. "
+            "At the limit, the subscriptions that use the most lose their least recently matched keys."
+        ),
+    ] = DEFAULT_MEMORY_BYTES
+
+
+class Matching(msgspec.Struct, frozen=True, kw_only=True):
+    """Options that affect matching semantics."""
+
+    analyser: Annotated[
+        Literal["words", "whole"],
+        Meta(
+            description='How text is split into words for "has all" and "has any". words: at Unicode word boundaries. '
+            "whole: each value is one word. Case is ignored. Changing the analyser requires rebuilding the index."
+        ),
+    ] = "words"

@@ -1,0 +1,183 @@
+"""The settings for the brokers, the topics and the formats of their records."""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, Literal
+
+import msgspec
+from msgspec import Meta
+
+from tocsin.stream.common.offsets import SourceTopics
+from tocsin.stream.config.setting_types import (
+    INT32_MAX,
+    Format,
+    Partitioner,
+    Text,
+    TopicName,
+    TopicNames,
+)
+
+
+class Kafka(msgspec.Struct, frozen=True, kw_only=True):
+    """The connection to the brokers."""
+
+    bootstrap_servers: Annotated[
+        Text, Meta(description="Comma-separated host:port addresses of the brokers to connect to first.")
+    ] = "localhost:9092"
+    client: Annotated[
+        dict[str, str],
+        Meta(
+            description="Extra librdkafka properties for every Kafka client, for example security.protocol, "
+            "sasl.username or ssl.ca.location, and oauth_cb, which names a function that returns OAUTHBEARER tokens. "
+            "They are translated for Spark's Java client. A value can refer to a "
+            "secret as ${env:NAME}, ${file:/path}, ${file:/path:key} or ${directory:/path:name}."
+        ),
+    ] = {}
+    java: Annotated[
+        dict[str, str],
+        Meta(
+            description="Extra Java client properties for Spark's Kafka source. They override those translated from "
+            "kafka.client. Use them for properties that have no translation, such as ssl.cipher.suites."
+        ),
+    ] = {}
+
+
+class Topics(msgspec.Struct, frozen=True, kw_only=True):
+    """The topics. The job creates missing ones at startup."""
+
+    events: Annotated[
+        TopicNames,
+        Meta(description="Topic that events are read from, or several topics as a list or separated by commas."),
+    ] = "tocsin.events"
+    subscriptions: Annotated[
+        TopicName, Meta(description="Topic that subscriptions are read from. It must be compacted.")
+    ] = "tocsin.subscriptions"
+    notifications: Annotated[TopicName, Meta(description="Topic that notifications are written to.")] = (
+        "tocsin.notifications"
+    )
+    dead_letters: Annotated[TopicName, Meta(description="Topic that rejected records are written to.")] = (
+        "tocsin.dead-letters"
+    )
+    partitions: Annotated[
+        Annotated[int, Meta(ge=1, le=INT32_MAX)],
+        Meta(description="Number of partitions of topics that Tocsin creates."),
+    ] = 4
+    replication_factor: Annotated[
+        Annotated[int, Meta(ge=-1, le=2**15 - 1)],
+        Meta(description="Replication factor of topics that Tocsin creates. -1 uses the brokers' default."),
+    ] = -1
+    state: Annotated[
+        TopicName | None,
+        Meta(
+            description="Compacted topic in which the job keeps the latest accepted version of each subscription. By "
+            "default its name is SUBSCRIPTIONS.state-NAME, from topics.subscriptions and job.name."
+        ),
+    ] = None
+    outputs: Annotated[
+        TopicNames | None,
+        Meta(
+            description="Further topics that a subscription may name for its notifications, as a list or separated by "
+            "commas. A subscription that names any other topic becomes a dead letter."
+        ),
+    ] = None
+    alerts: Annotated[
+        TopicName | None,
+        Meta(
+            description="Topic in which the job keeps the matches and the state of alert policies. By default its name "
+            "is SUBSCRIPTIONS.alerts-NAME."
+        ),
+    ] = None
+
+    @property
+    def notification_topics(self) -> tuple[str, ...]:
+        """`notifications`, followed by the other names in `outputs`."""
+        named = map(str.strip, self.outputs.split(",")) if self.outputs else ()
+        return tuple(dict.fromkeys((self.notifications, *named)))
+
+    @property
+    def event_topics(self) -> tuple[str, ...]:
+        """The names in `events`."""
+        return SourceTopics.of(self.events).names
+
+    def state_topic(self, job: str) -> str:
+        """Return the name of a job's state topic."""
+        return self.state or self._internal_topic("state", job)
+
+    def alert_topic(self, job: str) -> str:
+        """Return the name of a job's alert log."""
+        return self.alerts or self._internal_topic("alerts", job)
+
+    def _internal_topic(self, kind: str, job: str) -> str:
+        return f"{self.subscriptions}.{kind}-{re.sub(r'[^A-Za-z0-9._-]', '-', job)}"
+
+
+class Events(msgspec.Struct, frozen=True, kw_only=True):
+    """The encoding of events, and where to start reading them."""
+
+    format: Annotated[
+        Literal["json", "avro", "avro_registry", "protobuf_registry"],
+        Meta(
+            description="Encoding of events. json: a JSON object, with or without a schema registry's prefix. avro: "
+            "plain Avro with the schema in schema_file, or the generic event schema. avro_registry, protobuf_registry: "
+            "Avro or Protobuf with a schema registry's id in a prefix or a header."
+        ),
+    ] = "json"
+    schema_file: Annotated[
+        Text | None,
+        Meta(description="Avro schema file (.avsc) of the events, for format avro. Unset: the generic event schema."),
+    ] = None
+    start: Annotated[
+        Text,
+        Meta(
+            description="Where to start in an event topic for which the job has no offsets: earliest, latest, or a "
+            "time such as 2026-05-01T08:00:00Z. A date alone means midnight UTC."
+        ),
+    ] = "earliest"
+
+
+class Subscriptions(msgspec.Struct, frozen=True, kw_only=True):
+    """The encoding and partitioning of subscriptions."""
+
+    format: Annotated[
+        Format,
+        Meta(description="Encoding of subscriptions, as in events.format. Avro always uses the subscription schema."),
+    ] = "json"
+    partitioner: Annotated[
+        Partitioner,
+        Meta(
+            description="The partitioner that producers of subscriptions use. consistent is librdkafka's default and "
+            "murmur2 is the Java client's. A record in any other partition becomes a dead letter, and Tocsin's own "
+            "producers use this partitioner. any disables the check, and records of one id in different partitions "
+            "are ordered by timestamp."
+        ),
+    ] = "any"
+    open_transaction_seconds: Annotated[
+        float,
+        Meta(
+            ge=0,
+            le=60,
+            description="How long a micro-batch of events waits for open transactions on the subscriptions topic. An "
+            "open transaction hides all later records in its partition, even acknowledged ones. After this time, "
+            "events are matched without those records until the transaction ends. 0 disables the wait.",
+        ),
+    ] = 5.0
+
+
+class Notifications(msgspec.Struct, frozen=True, kw_only=True):
+    """The encoding and headers of notifications."""
+
+    format: Annotated[
+        Format,
+        Meta(
+            description="Encoding of notifications. json: a JSON object. avro: plain Avro. avro_registry: Avro with a "
+            "schema registry's prefix; the job registers the schema under the subject <topic>-value."
+        ),
+    ] = "json"
+    copy_headers: Annotated[
+        str,
+        Meta(
+            description="Comma-separated names of the event headers to copy to its notifications, for example "
+            "traceparent,tracestate. A name that ends in * is a prefix."
+        ),
+    ] = ""
