@@ -15,7 +15,8 @@ key                      writer    value
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import groupby
 
 import msgspec
 
@@ -23,7 +24,14 @@ from tocsin.index.alerts.messages import AlertEvent, Definition
 
 EVENTS_PREFIX, CHANGES_KEY, MARKER_KEY, SNAPSHOT_PREFIX = b"events:", b"changes", b"marker", b"snapshot:"
 
+MAX_AHEAD = 300_000_000
+"""A timestamp that is more microseconds ahead than this is replaced, or it could silence a key for a long time."""
+
+MESSAGE_BYTES = 250_000
+"""The stage holds one decoded message of every partition while it merges them."""
+
 _FIRST, _LAST = 1, 2
+_encode = msgspec.msgpack.Encoder().encode
 
 
 class ChangeList(msgspec.Struct, frozen=True, array_like=True):
@@ -46,6 +54,24 @@ decode_events = msgspec.msgpack.Decoder(list[AlertEvent]).decode
 decode_changes = msgspec.msgpack.Decoder(ChangeList).decode
 decode_marker = msgspec.msgpack.Decoder(Marker).decode
 decode_snapshot_piece = msgspec.msgpack.Decoder(tuple[str, bytes]).decode
+
+
+def alert_time(timestamp: int | None, now: int) -> int:
+    """Return the time that policies use for an event with this timestamp. All three are in microseconds."""
+    return now if timestamp is None or timestamp > now + MAX_AHEAD else timestamp
+
+
+def event_messages(events: Iterable[AlertEvent]) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the key and value of each message for some events, which are in the order of their partitions."""
+    for (topic, partition), own in groupby(events, lambda event: event.origin[:2]):
+        key, held, size = b"%b%b:%d" % (EVENTS_PREFIX, topic.encode(), partition), [], 0
+        for event in map(_encode, own):
+            held.append(msgspec.Raw(event))
+            if (size := size + len(event)) >= MESSAGE_BYTES:
+                yield key, _encode(held)
+                held, size = [], 0
+        if held:
+            yield key, _encode(held)
 
 
 def split_message(value: bytes, record_bytes: int) -> Iterator[bytes]:

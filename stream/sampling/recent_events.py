@@ -13,17 +13,18 @@ from typing import NamedTuple
 
 from confluent_kafka import Message
 
+from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Event
 from tocsin.stream.alerts.clock import GRACE
 from tocsin.stream.client.reader import explained_errors, headers_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.encoding.alert_log import alert_time
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
 from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.startup.config_checks import event_decoding
-from tocsin.stream.workers.alert_rows import MAX_AHEAD
 from tocsin.stream.workers.decoding import event_decoder
 from tocsin.stream.workers.record_headers import is_opaque_cloud_event, with_metadata
 
@@ -100,15 +101,15 @@ def _period_start(records: list[Message], truncated: Collection[PartitionKey], n
     A partition is covered from its first record, valid or not. Its earliest time could be that of a late event.
     """
     backwards = sorted(records, key=lambda record: record.offset() or 0, reverse=True)
-    first = {_partition_of(record): _time_of(record, now) for record in backwards}
-    return max((first.get(key, math.inf) for key in truncated), default=0)
+    first = {_partition_of(record): alert_time(_timestamp_of(record), now) for record in backwards}
+    return max((first.get(key, math.inf) for key in truncated), default=-math.inf)
 
 
 def _history(records: list[Message], start: float, now: int) -> History:
     """Merge the valid records as the job does, and begin where the merge reaches ``start``."""
     partitions: dict[PartitionKey, list[tuple[int, int]]] = defaultdict(list)
     for at, record in sorted(enumerate(records), key=lambda pair: pair[1].offset() or 0):
-        partitions[_partition_of(record)].append((at, _time_of(record, now)))
+        partitions[_partition_of(record)].append((at, alert_time(_timestamp_of(record), now)))
     merged = heapq.merge(*(partitions[key] for key in sorted(partitions)), key=itemgetter(1))
     return History(dict(dropwhile(lambda pair: pair[1] < start, merged)), now - GRACE)
 
@@ -117,9 +118,9 @@ def _partition_of(record: Message) -> PartitionKey:
     return record.topic() or "", record.partition() or 0
 
 
-def _time_of(record: Message, now: int) -> int:
-    time = record.timestamp()[1] * 1000
-    return time if 0 <= time <= now + MAX_AHEAD else now
+def _timestamp_of(record: Message) -> int | None:
+    millis = record.timestamp()[1]
+    return None if millis == NO_TIMESTAMP else millis * 1000
 
 
 def _retained(settings: Settings) -> Ranges:
@@ -149,7 +150,7 @@ def _decode(settings: Settings, records: list[Message]) -> tuple[Sample, list[Me
         topic, body = record.topic() or "", record.value() or b""
         headers = tuple(headers_of(record))
         schema_id = [value for name, value in headers if uses_registry and name == SCHEMA_HEADER][-1:]
-        time = None if record.timestamp()[1] == -1 else record.timestamp()[1] * 1000
+        time = _timestamp_of(record)
         try:
             event = decoders[topic](body, time, *schema_id)
         except ValidationError as error:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import cache
-from time import perf_counter_ns
+from time import perf_counter_ns, time_ns
 
 import numpy as np
 import numpy.typing as npt
@@ -27,12 +27,18 @@ from tocsin.index.segments.shards import Shard
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.counts.tally import MatchTally
+from tocsin.stream.encoding.alert_log import alert_time
 from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.alert_rows import complete_events, log_rows
 from tocsin.stream.workers.entries import LAST_MILLIS
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, decode_batch
 from tocsin.stream.workers.match_task import MatchedBlock, MatchTask, Record
-from tocsin.stream.workers.notifications import ROW_BYTES, EncodedEvent, encode_notifications, event_parts
+from tocsin.stream.workers.notifications import (
+    ROW_BYTES,
+    EncodedEvent,
+    encode_notifications,
+    event_parts,
+    event_payloads,
+)
 
 __all__ = ["GREGORIAN_MILLIS", "ROW_BYTES", "EncodedEvent", "MatchTask", "MatchedBlock", "Record", "event_parts"]
 
@@ -118,7 +124,7 @@ class MatchRun:
 
     def report(self, events: list[AlertEvent]) -> Iterator[pa.RecordBatch]:
         """Yield the rows of one block for the alert log."""
-        return log_rows(events, self.counts, self.tally)
+        return rows.alert_log_rows(events, self.counts, self.tally)
 
     def marks(self, batch: pa.RecordBatch, always: bool = False) -> Iterator[pa.RecordBatch]:
         """Yield a commit boundary after ``batch``, if ``always`` is set or enough matches have accumulated."""
@@ -174,9 +180,22 @@ def _match_parts(
         block = MatchedBlock(plain, found, part.block, part.records, part.events, letters, part.copied, part.valid)
         yield from run.answer(block)
         if for_policies:
-            yield from run.report(complete_events(run.task, block, for_policies))
+            yield from run.report(_complete_events(run.task, block, for_policies))
         counts.records += stop - start
         counts.match_ns += matched - started
         counts.encode_ns += perf_counter_ns() - matched
         yield from run.marks(batch.slice(start, stop - start))
         start = stop
+
+
+def _complete_events(task: MatchTask, matched: MatchedBlock, events: dict[int, AlertEvent]) -> list[AlertEvent]:
+    """Add what notifications cite to the events of a block, which are given by row, and settle their times."""
+    assert matched.batch is not None
+    chosen, now = np.array(list(events), np.int32), time_ns() // 1000
+    records = matched.batch.select(["partition", "offset", "key"]).take(chosen)
+    payloads = ([None] * len(events) if column is None else column for column in event_payloads(task, matched, chosen))
+    columns = zip(events.values(), *(column.to_pylist() for column in records.columns), *payloads, strict=True)
+    for event, partition, offset, key, body, headers in columns:
+        event.origin, event.body, event.headers = (task.topic, partition, offset, key), body, headers
+        event.time = alert_time(event.timestamp, now)
+    return list(events.values())

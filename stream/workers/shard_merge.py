@@ -20,7 +20,6 @@ from tocsin.stream.common.arrow_columns import distinct_rows, from_arrow, last_r
 from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.encoding.columns import EventColumns, MatchColumns
 from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.alert_rows import log_rows
 from tocsin.stream.workers.matcher import BOUNDARIES_PER_LIMIT, MatchTask
 from tocsin.stream.workers.notification_rows import notification_rows
 from tocsin.stream.workers.rows import Kind
@@ -152,7 +151,7 @@ class ShardMerger:
             self.tally.add(matches.fields.ids, np.bincount(matches.subscription))
             yield from notification_rows(self._task, matches)
         yield from self._letters
-        yield from log_rows(self._alert_events, self.counts, self.tally)
+        yield from rows.alert_log_rows(self._alert_events, self.counts, self.tally)
         self._runs, self._letters, self._alert_events = [], [], []
 
 

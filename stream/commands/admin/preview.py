@@ -19,6 +19,7 @@ from tocsin.stream.commands.support.options import (
     ThresholdOption,
     load,
     print_message,
+    print_warning,
     printable,
     read_argument,
     write_line,
@@ -89,9 +90,9 @@ def preview(
     )  # fmt: skip
     subscription = parse_subscription(read_argument(filter_), settings, mode, threshold, policy)
     if subscription.alert is not None and events_file is not None:
-        print_message(
-            "tocsin: warning: the alert policy is not previewed, because a file has no record times; omit the file to "
-            "use the events topic, or pass the times to tocsin.Matcher.notify"
+        print_warning(
+            "the alert policy is not previewed, because a file has no record times; omit the file to use the events "
+            "topic, or pass the times to tocsin.Matcher.notify"
         )
     warn_if_constant(subscription)
     report = report_preview(subscription, draw_sample(events_file, settings, sample, records), show)

@@ -179,6 +179,11 @@ def test_a_late_event_neither_stretches_the_period_of_a_sample_nor_is_left_out(f
     assert (found["events"], found["seconds"], found["silent"]) == (4, 120, 0)
 
 
+def test_a_timestamp_before_1970_is_not_missing(fresh, publish):
+    publish((0, -(10**8), "a", 95), (0, 0, "a", 95))
+    assert alerts(fresh, "--cooldown", "10m")["firing"] == 2
+
+
 def test_a_partition_whose_sampled_records_are_invalid_still_limits_the_period(fresh, publish):
     publish((1, 0, "a", 95), *((0, minute, "a", 95 if minute < 58 else "") for minute in range(60)))
     found = alerts(fresh, "--silence", "10m", "--sample", "3")
