@@ -1,6 +1,8 @@
-"""Converts between Arrow arrays and the index's columns of byte strings, and finds the distinct values of a column."""
+"""Converts between Arrow arrays and lists or the index's byte columns, and finds a column's distinct values."""
 
 from __future__ import annotations
+
+from typing import Any, cast
 
 import numpy as np
 import numpy.typing as npt
@@ -48,6 +50,11 @@ def last_rows(codes: Int32s, count: int) -> Int64s:
     rows = np.empty(count, np.int64)
     rows[codes] = np.arange(len(codes))
     return rows
+
+
+def to_list(column: pa.Array) -> list[Any]:
+    """Return a binary column, or one of integers without nulls. In older Arrow, ``to_pylist`` is much slower."""
+    return cast(list[Any], column.to_numpy(zero_copy_only=False).tolist())
 
 
 def _wrap(rows: ByteRows, type_: pa.DataType, offset_type: type[np.integer]) -> pa.Array:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import cast
 
 import msgspec
 import pyarrow as pa
@@ -22,6 +22,7 @@ from tocsin.schemas.functions.texts import set_analyser
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import DeadLetter, Subscription
 from tocsin.schemas.validation.output_topic import check_topic_permitted
+from tocsin.stream.common.arrow_columns import to_list
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.workers import pieces, rows, spool
@@ -178,7 +179,7 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> It
     """Decode a batch into ``changes`` and yield its dead letters."""
     decode, engine = subscription_decoder(task.decoding.of_topic(task.topic)), engine_named(task.engine)
     letters, reread = list[DeadLetter](), list[DeadLetter]()
-    columns = [_to_list(batch, name) for name in ("key", "value", "partition", "offset")]
+    columns = [to_list(batch.column(name)) for name in ("key", "value", "partition", "offset")]
     timestamps = batch.column("millis").to_pylist() if "millis" in batch.column_names else [-1] * batch.num_rows
     for key, value, partition, offset, timestamp in zip(*columns, timestamps, strict=True):
         id_ = None
@@ -211,8 +212,3 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> It
     if reread:
         values = [msgspec.msgpack.encode(letter) for letter in reread]
         yield rows.record_batch(Kind.REREAD_DEAD_LETTER, [letter.key for letter in reread], values)
-
-
-def _to_list(batch: pa.RecordBatch, name: str) -> list[Any]:
-    """Return a binary column, or one of integers without nulls. ``to_pylist`` can be several times slower."""
-    return cast(list[Any], batch.column(name).to_numpy(zero_copy_only=False).tolist())

@@ -9,6 +9,7 @@ from itertools import islice
 import msgspec
 import pyarrow as pa
 
+from tocsin.stream.common.arrow_columns import to_list
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.workers import rows, spool
 from tocsin.stream.workers.rows import Kind
@@ -29,8 +30,8 @@ def topic_row(topics: SourceTopics, topic: str) -> pa.RecordBatch:
 
 
 def rows_of(batch: pa.RecordBatch) -> Iterator[Row]:
-    """Iterate over a batch's rows. In older versions of Arrow, ``to_pylist`` is several times slower than this."""
-    kinds, keys, values = (column.to_numpy(zero_copy_only=False).tolist() for column in batch.columns)
+    """Iterate over a batch's rows."""
+    kinds, keys, values = map(to_list, batch.columns)
     return zip(kinds, keys, values, strict=True)
 
 
