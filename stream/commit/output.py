@@ -141,7 +141,7 @@ class TransactionalOutput:
             As for `commit`.
         """
         self._transact(lambda: call_with_retries(self._send_offsets, offsets))
-        self.committed.update(offsets)
+        self._record_commit(offsets)
 
     def commit(self, batches: Sequence[pa.RecordBatch], end: Offsets) -> CommitResult:
         """Commit the rows and the offsets ``end`` (steps 4 to 6), in several transactions if there are very many rows.
@@ -157,7 +157,6 @@ class TransactionalOutput:
         while not parts.done:
             with self._busy:
                 self._commit_part(parts)
-                self.committed.update(parts.offsets)
             letters += self._writer.letters
             parts.accept()
         return CommitResult(time.monotonic() - began, letters)
@@ -171,9 +170,7 @@ class TransactionalOutput:
             As for `commit`.
         """
         with self._busy:
-            offsets_committed_at = self._committed_at
             self._transact(lambda: self._write(part))
-            self._committed_at = offsets_committed_at  # or frequent calls would keep `keep_alive` from ever being due
         return self._writer.letters
 
     def commit_at(self, part: Sequence[Row], offsets: Offsets, metadata: str) -> CommitResult:
@@ -192,7 +189,7 @@ class TransactionalOutput:
 
         with self._busy:
             self._transact(fill)
-            self.committed.update(offsets)
+            self._record_commit(offsets)
             self.metadata = metadata
         self._reach("committed")
         return CommitResult(time.monotonic() - began, self._writer.letters)
@@ -257,7 +254,13 @@ class TransactionalOutput:
             self._add_offsets(parts.offsets)
 
         self._transact(fill)
+        self._record_commit(parts.offsets)
         self._reach("committed")
+
+    def _record_commit(self, offsets: Offsets) -> None:
+        """Only offsets postpone `keep_alive`: they would expire although transactions without them continue."""
+        self.committed.update(offsets)
+        self._committed_at = time.time()
 
     def _transact(self, fill: Callable[[], None]) -> None:
         """Run ``fill`` in a transaction and commit it, retrying if Kafka requires an abort."""
@@ -279,7 +282,6 @@ class TransactionalOutput:
                 self._abort(began, renew=attempt > 1 and error.code() == KafkaError.INVALID_PRODUCER_ID_MAPPING)
                 self.topics.adapt_to(error)
             else:
-                self._committed_at = time.time()
                 return
 
     def _abort(self, began: float, renew: bool) -> None:
