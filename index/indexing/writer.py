@@ -43,6 +43,11 @@ class IndexWriter:
         rejected. An empty string disables the check.
     shards
         The number of shards. A directory with a different number is rejected.
+
+    Attributes
+    ----------
+    has_added_policies
+        Whether this writer has published subscriptions with alert policies. It is set before their version exists.
     """
 
     def __init__(self, directory: AnyPath | IndexDirectory, source: str = "", shards: int = 1) -> None:
@@ -52,6 +57,7 @@ class IndexWriter:
         self._shards = shards
         self._known = latest_version(self._layout)
         self._cache = SegmentCache(self._layout)
+        self.has_added_policies = False
 
     def latest(self) -> Manifest:
         """Return the latest manifest.
@@ -122,6 +128,7 @@ class IndexWriter:
             index in one partition and ahead of it in another.
         """
         removed_ids = sorted(set(removed))
+        self.has_added_policies |= any(info.alerts for info in segments)
         while True:
             base = self.latest()
             check_analyser(self._layout, base)

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 import msgspec
 import pyarrow as pa
 
+from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.segments.deletions import read_deletions
 from tocsin.index.segments.manifest import SegmentEntry, read_manifest
 from tocsin.index.segments.segment_cache import SegmentCache
@@ -47,8 +48,8 @@ class AlertFeed:
         What the stage needs.
     log
         The alert log, or the reason why the job cannot use it.
-    index
-        The index directory.
+    index, indexer
+        The index directory, and its only writer besides the merges, which add no subscriptions.
     events
         The event query's producer. Using it for changes and markers fences them as it fences the matches.
     ends
@@ -60,11 +61,12 @@ class AlertFeed:
         context: StageContext,
         log: TopicIdentity | str,
         index: str,
+        indexer: IndexWriter,
         events: TransactionalOutput,
         ends: clients.BrokerMetadata,
     ) -> None:
         self._context, self._log, self._events, self._ends = context, log, events, ends
-        self._layout = IndexDirectory.of(index)
+        self._layout, self._indexer = IndexDirectory.of(index), indexer
         self._segments = SegmentCache(self._layout)
         self._writer: ChangeWriter | None = None
         self._version = -1
@@ -119,7 +121,8 @@ class AlertFeed:
         TocsinError
             The version has policies and the job cannot use its log, or a transaction failed.
         """
-        if version == self._version:
+        has_none = self._stage is None and self._entries == [] and not self._indexer.has_added_policies
+        if has_none or version == self._version:
             return
         entries = [
             entry for entry in read_manifest(self._layout, version).segments if entry.segment.alerts and entry.alive

@@ -138,7 +138,7 @@ class Job:
         assert log is not None
         encoding, instruments = notification_encoding(settings), self._instruments.alerts
         context = StageContext(settings, encoding, self._checkpoint, prepared.progress, instruments, self._reporter.log)
-        alerts = AlertFeed(context, log.topic, self._place.address, prepared.events_output, ends)
+        alerts = AlertFeed(context, log.topic, self._place.address, prepared.writer, prepared.events_output, ends)
         if log.resumed is not None:
             alerts.start(*log.resumed)
         return alerts

@@ -7,6 +7,8 @@ import threading
 import time
 from collections import defaultdict
 from dataclasses import replace
+from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
@@ -157,13 +159,21 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
     assert job.run.ends.beginnings(alert_topic_of(job.settings))[0] > 0, "snapshots let the job delete records"
 
 
-def test_a_job_without_policies_writes_nothing_and_starts_no_thread(job_with):
+def test_a_job_does_nothing_for_policies_until_it_has_one(job_with):
     job = job_with()
     job.subscribe({"plain": {"filter": "x = 1"}})
     job.publish(0, {"x": 1})
     job.start().batch()
-    assert ["alert" in n for n in job.alerts()] == [False]
+    job.subscribe({"later": {"filter": "x = 2"}})
+    job.publish(0, {"x": 2})
+    with patch.object(feed, "read_manifest", side_effect=AssertionError("only the first version is searched")):
+        job.run.batch()
+    assert ["alert" in n for n in job.alerts()] == [False, False]
     assert (job.run.feed._threads, job.run.ends.of_all_records(alert_topic_of(job.settings))) == ([], {0: 0})
+    job.subscribe({"plain": COOLDOWN})
+    job.publish(0, {"x": 1})
+    job.run.batch()
+    assert [n["event"]["offset"] for n in job.alerts() if "alert" in n] == [2]
 
 
 def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job_with, armed):
@@ -204,23 +214,37 @@ def test_a_restart_delivers_unprocessed_matches_without_new_events_but_none_for_
 
 
 def test_a_backlog_raises_no_silence_and_a_removed_subscription_none_at_all(job_with):
-    job = job_with("job.include_event=true")
+    job = job_with("job.include_event=true", "notifications.copy_headers=trace")
     silence = {"filter": "x = 1", "alert": {"per": ["$key"], "silence": "5m", "resolved": True}}
     job.subscribe({"quiet": silence, "removed": silence})
     job.publish(0, {"x": 1}, 0, key=b"sensor")
     job.start().batch()
-    job.publish(0, {"x": 1}, 4, key=b"sensor")
+    job.publish(0, {"x": 1}, 4, key=b"sensor", headers=[("trace", b"1")])
     job.run.advance(8)
     job.run.batch()
     assert statuses(job) == []
     job.subscribe({"removed": None})
     job.run.advance(9)
-    job.publish(1, {"x": 1}, 20, key=b"sensor")
+    job.publish(1, {"x": 1}, 20, key=b"sensor", headers=[("trace", b"2")])
     job.run.batch()
     assert statuses(job) == [("quiet", 0, 1, "silent"), ("quiet", 1, 0, "resolved")]
     silent, resolved = job.alerts()
     assert ("event_body" in silent, resolved["event_body"]) == (False, {"x": 1})
+    assert [record.headers() for record in job.output()] == [None, [("trace", b"2")]]
     assert (silent["alert"]["key"], silent["event"]["key"]) == ({"$key": ["sensor"]}, "sensor")
+
+
+def test_the_documented_idempotency_key_tells_two_alerts_for_one_event_apart(job_with):
+    page, names = (Path(__file__).parents[3] / "docs" / "webhooks.md").read_text(), {}
+    exec(page.split("```python")[1].split("```")[0], names)
+    job = job_with()
+    job.subscribe({"quiet": {"filter": "x = 1", "alert": {"silence": "5m", "resolved": True}}})
+    for minute in (0, 20):
+        job.publish(0, {"x": 1}, minute)
+    job.start().batch()
+    job.run.advance(30)
+    keys = [names["idempotency_key"](notification)[-2:] for notification in job.alerts()]
+    assert keys == [(0, "silent"), (1, "resolved"), (1, "silent")]
 
 
 def test_the_real_clock_stands_still_until_the_events_that_it_has_seen_are_committed(job_with, monkeypatch):

@@ -116,7 +116,9 @@ class Run:
         self.prepared = prepared = Preparation(settings, place, self.checkpoint, self.ends, self.log.append).prepare()
         encoding, say = notification_encoding(settings), self.log.append
         context = StageContext(settings, encoding, self.checkpoint, prepared.progress, self.instruments.alerts, say)
-        self.feed = AlertFeed(context, prepared.alert_log.topic, place.address, prepared.events_output, self.ends)
+        self.feed = AlertFeed(
+            context, prepared.alert_log.topic, place.address, prepared.writer, prepared.events_output, self.ends
+        )
         plans = QueryPlans(
             settings, place, self.checkpoint, self.ends, prepared, Metrics(self.instruments), say, None, self.feed
         )
