@@ -18,7 +18,7 @@ from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.query_names import group_of
 from tocsin.stream.config.settings import Settings, load_settings
-from tocsin.stream.kafka import client_config, clients
+from tocsin.stream.kafka import client_config, clients, output_topics
 from tocsin.stream.kafka.acknowledged import AcknowledgedEnd
 from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.topic_identity import TopicIdentity
@@ -35,7 +35,9 @@ SILENT = 3600.0
 
 
 @pytest.fixture
-def cluster() -> Iterator[MockCluster]:
+def cluster(monkeypatch: pytest.MonkeyPatch) -> Iterator[MockCluster]:
+    # The mock never describes a topic, and each producer would wait ten seconds for that.
+    monkeypatch.setattr(output_topics, "_describe", lambda settings: {})
     with mock_cluster() as made:
         for topic in (INPUT, OUTPUT):
             made.create_topic(topic)
