@@ -10,7 +10,7 @@ from functools import cache
 from typing import get_args
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Expression, Leaf, Or
+from tocsin.schemas.expression import And, Expression, Leaf, Not, Or
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions.texts import analyser
 
@@ -30,15 +30,17 @@ _LEAF_TYPES = get_args(Leaf)
 
 
 class _Level:
-    """The operands read so far at one level of parentheses."""
+    """The operands read so far at one level of parentheses, and whether the next one is negated."""
 
     def __init__(self) -> None:
+        self.is_negated = False
         self._branches: list[Expression] = []
         self._conjuncts: list[Expression] = []
 
     def add(self, operand: Expression, connective: str) -> None:
         """Add an operand and the connective that follows it, or "" after the last operand."""
-        self._conjuncts.append(operand)
+        self._conjuncts.append(Not(operand) if self.is_negated else operand)
+        self.is_negated = False
         if connective != "and":
             self._branches.append(_joined(And, self._conjuncts))
             self._conjuncts = []
@@ -49,7 +51,7 @@ class _Level:
 
 
 def try_parse_cached(text: str) -> Expression | None:
-    """Parse a filter made of predicates, "and", "or" and parentheses; return None for any other text."""
+    """Parse a filter made of predicates, "and", "or", "not" and parentheses; return None for any other text."""
     if _UNUSUAL.search(text):
         return None
     levels = [_Level()]
@@ -78,6 +80,8 @@ def try_parse_cached(text: str) -> Expression | None:
             return None
         elif start < 0 and token == "(":
             levels.append(_Level())
+        elif start < 0 and word == "not" and not levels[-1].is_negated:
+            levels[-1].is_negated = True
         else:
             start = found.start() if start < 0 else start
             between = between or word == "between"

@@ -23,6 +23,7 @@ TEXTS = st.recursive(
     st.sampled_from(PREDICATES),
     lambda inner: st.one_of(
         inner.map("({})".format),
+        st.tuples(st.sampled_from(["not ", "NOT\n", "not"]), inner).map("".join),
         st.tuples(inner, st.sampled_from([" and ", " or ", " AND\n", ")or(", " ", "; and "]), inner).map("".join),
     ),
     max_leaves=6,
@@ -76,7 +77,13 @@ def test_the_fast_path_gives_up_in_linear_time() -> None:
 
 
 @pytest.mark.parametrize(
-    "text", ["a = 'x' and (b between 1 and 3 or c in ('y', 'z'))", "(a = 'x')", "a = 1 OR d exists"]
+    "text",
+    [
+        "a = 'x' and (b between 1 and 3 or c in ('y', 'z'))",
+        "(a = 'x')",
+        "a = 1 OR d exists",
+        "not a = 1 and NOT(b = 2 or not c not in (1)) or d exists",
+    ],
 )
 def test_plain_predicates_and_connectives_take_the_fast_path(text: str) -> None:
     assert try_parse_cached(text) == parse_filter(text) is not None
@@ -89,7 +96,11 @@ def test_plain_predicates_and_connectives_take_the_fast_path(text: str) -> None:
         "(",
         "a = 'x' and",
         "a = 'x')",
-        "not b = 1",
+        "not",
+        "a = 1 and not",
+        "(not) a = 1",
+        "a = 1 not b = 1",
+        "not not b = 1",
         "a = 'x' b = 1",
         "(a = 'x'",
         "a = 1 -- or b = 1",
