@@ -17,6 +17,9 @@ import numpy.typing as npt
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.jit.kernel import bundle, inlined, kernel
 
+BATCH = 256
+"""The number of positions that `list_starts` filters at a time."""
+
 _WIDTHS = (1, 2, 3, 4, 5, 6, 8, 12)
 _SHORT = 3
 """The gate of the first so many widths depends on one byte. That of the others depends on four."""
@@ -47,6 +50,21 @@ class NeedleFilter(NamedTuple):
         made = cls(np.zeros(max(8 * words, 1 << 14), np.uint8), np.zeros(words, np.uint64))
         _enter(made, group, needles.data, needles.offsets)
         return made
+
+
+@bundle
+class Starts(NamedTuple):
+    """Scratch space for `list_starts`: positions, each with its bits of the gate and its window."""
+
+    position: npt.NDArray[np.int64]
+    kinds: npt.NDArray[np.int64]
+    low: npt.NDArray[np.uint64]
+    high: npt.NDArray[np.uint64]
+
+    @classmethod
+    def allocate(cls) -> Starts:
+        """Allocate for `BATCH` positions."""
+        return cls(*np.empty((2, BATCH), np.int64), *np.empty((2, BATCH), np.uint64))
 
 
 @inlined
@@ -94,13 +112,32 @@ def _enter(needle_filter, group, data, offsets):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def may_start(needle_filter, first, low, high):  # type: ignore[no-untyped-def]
-    """Return False if no needle of the group that begins at needle ``first`` starts at a window's position."""
-    gate, bits = needle_filter.gate, needle_filter.bits
-    kinds = np.int64(gate[_gate(gate, first, low, True)]) & _SHORT_BITS
-    kinds |= np.int64(gate[_gate(gate, first, low, False)]) & ~_SHORT_BITS
-    if not kinds:
-        return False
+def list_starts(needle_filter, first, text, begin, stop, low, high, starts):  # type: ignore[no-untyped-def]
+    """Find the positions in ``text[begin:stop]``, at most `BATCH`, at which a needle of a group may start.
+
+    The group begins at needle ``first``, and ``low`` and ``high`` are the window at ``stop``. Both passes append
+    without branches, because whether a position passes cannot be predicted.
+
+    Returns
+    -------
+    count, low, high
+        The number of positions, which are written to ``starts.position`` in descending order; the window at ``begin``.
+    """
+    gate, gated, count = needle_filter.gate, np.int64(0), np.int64(0)
+    for position in range(stop - 1, begin - 1, -1):
+        low, high = push_byte(text[position], low, high)
+        kinds = np.int64(gate[_gate(gate, first, low, True)]) & _SHORT_BITS
+        kinds |= np.int64(gate[_gate(gate, first, low, False)]) & ~_SHORT_BITS
+        starts.position[gated], starts.kinds[gated], starts.low[gated], starts.high[gated] = position, kinds, low, high
+        gated += np.int64(kinds != 0)
+    for i in range(gated):
+        starts.position[count] = starts.position[i]
+        count += np.int64(_has_prefix(needle_filter.bits, first, starts.low[i], starts.high[i], starts.kinds[i]))
+    return count, low, high
+
+
+@inlined
+def _has_prefix(bits, first, low, high, kinds):  # type: ignore[no-untyped-def]
     found = False
     for kind in range(len(_WIDTHS)):  # the compiler unrolls this loop, so each width is a constant
         if kind >= _SHORT or kinds & _SHORT_BITS:

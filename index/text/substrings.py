@@ -17,7 +17,7 @@ import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows, Offsets, compare
 from tocsin.index.jit.kernel import bundle, inlined, kernel
-from tocsin.index.text.needle_filter import NeedleFilter, may_start, push_byte
+from tocsin.index.text.needle_filter import BATCH, NeedleFilter, Starts, list_starts
 
 Int32s = npt.NDArray[np.int32]
 Int64s = npt.NDArray[np.int64]
@@ -92,18 +92,20 @@ class NeedleScratch(NamedTuple):
         int64 [1], the number of searches so far; int64 [needles], the last search that found each needle.
     found
         int32 [needles], the result of the last search.
+    starts
+        The positions that pass the filter.
     """
 
     searches: Int64s
     met: Int64s
     found: Int32s
+    starts: Starts
 
     @classmethod
     def of(cls, needles: NeedleSet) -> NeedleScratch:
         """Allocate the scratch space for a set."""
-        return cls(
-            np.zeros(1, np.int64), np.zeros(len(needles.heads), np.int64), np.empty(len(needles.heads), np.int32)
-        )
+        count = len(needles.heads)
+        return cls(np.zeros(1, np.int64), np.zeros(count, np.int64), np.empty(count, np.int32), Starts.allocate())
 
 
 def find_needles(
@@ -222,17 +224,27 @@ def search_needles(needles, scratch, group, text, begin, end):  # type: ignore[n
     A long needle counts as found if its first ``needles.long`` bytes occur, and the caller has to confirm it. Long
     needles that share this prefix are adjacent, and no parent is long.
     """
-    data, offsets, parent, long, met = needles.data, needles.offsets, needles.parent, needles.long, scratch.met
     scratch.searches[0] += 1
-    n, search = np.int64(0), scratch.searches[0]
+    n = np.int64(0)
     if group + 1 >= len(needles.group_start) or needles.group_start[group] == needles.group_start[group + 1]:
         return n
     first, stop = needles.group_start[group], needles.group_start[group + 1]
     low = high = np.uint64(0)
-    for start in range(end - 1, begin - 1, -1):
-        low, high = push_byte(text[start], low, high)
-        if not may_start(needles.bloom, first, low, high):
-            continue
+    for at in range(end, begin, -BATCH):
+        count, low, high = list_starts(
+            needles.bloom, first, text, max(begin, at - BATCH), at, low, high, scratch.starts
+        )
+        if count:
+            n = _search_at(needles, scratch, first, stop, text, count, end, n)
+    return n
+
+
+@kernel
+def _search_at(needles, scratch, first, stop, text, count, end, n):  # type: ignore[no-untyped-def]
+    """Add the needles from ``first`` to ``stop`` that occur at the ``count`` listed starts to the ``n`` found."""
+    data, offsets, parent, long, met = needles.data, needles.offsets, needles.parent, needles.long, scratch.met
+    search = scratch.searches[0]
+    for start in scratch.starts.position[:count]:
         k = _last_not_above(first, stop, needles.heads, data, offsets, text, start, end, long)
         if k < first:
             continue
