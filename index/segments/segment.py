@@ -2,30 +2,51 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from functools import cache, cached_property
-from typing import Any, Literal, NamedTuple
+from typing import Any
 
 import msgspec
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine, EstimatingEngine, Parts
 from tocsin.index.observed.statistics import EventStatistics, decode, encode
-from tocsin.index.segments.key_shapes import KeyShapes
 from tocsin.index.segments.record_metadata import metadata_note
-from tocsin.index.segments.shared_leaves import SharedLeaves
-from tocsin.index.segments.stored_expression import MAX_SHALLOW_BYTES, StoredExpression, from_stored, to_stored
+from tocsin.index.segments.stored_subscriptions import (
+    NO_LABELS,
+    Body,
+    MatchFields,
+    RawBody,
+    StoredSubscriptions,
+    read_rows,
+    to_arrays,
+)
 from tocsin.index.storage import files
 from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, pack_arrays, write_arrays
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
 from tocsin.index.storage.files import DamagedFile
-from tocsin.index.storage.packed_rows import PackedRows
-from tocsin.schemas.alerts import decode_policy, encode_policy
 from tocsin.schemas.functions.words import REVISION
 from tocsin.schemas.records import Subscription
+
+__all__ = [
+    "KIND",
+    "NO_LABELS",
+    "SHARD",
+    "STATISTICS",
+    "STATISTICS_FROM",
+    "VERIFY_LIMIT",
+    "WORD_RULES",
+    "Body",
+    "MatchFields",
+    "RawBody",
+    "Segment",
+    "SegmentInfo",
+    "StoredSubscriptions",
+    "split_by_policy",
+    "write_rows",
+    "write_segment",
+]
 
 KIND = "segment"
 
@@ -55,34 +76,6 @@ class SegmentInfo(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.word_rules < REVISION
 
 
-class Body(msgspec.Struct, frozen=True, array_like=True):
-    """The stored form of a subscription, encoded as an array. The other fields have their own columns."""
-
-    expression: StoredExpression
-    priority: float
-    mode: Literal["all", "relaxed", "threshold"]
-    threshold: float | None
-    not_before: int | None
-    not_after: int | None
-
-
-class RawBody(msgspec.Struct, frozen=True, array_like=True):
-    """A `Body` whose expression is not decoded."""
-
-    expression: msgspec.Raw
-    priority: float
-    mode: Literal["all", "relaxed", "threshold"]
-    threshold: float | None
-    not_before: int | None
-    not_after: int | None
-
-
-_encoder = msgspec.msgpack.Encoder()
-_body_decoder = msgspec.msgpack.Decoder(Body)
-_raw_body_decoder = msgspec.msgpack.Decoder(RawBody)
-_labels_encoder = msgspec.json.Encoder()
-_labels_decoder = msgspec.json.Decoder(dict[str, str])
-
 STATISTICS = "statistics/data"
 """Name of the array that holds the `EventStatistics` used to build the segment."""
 
@@ -94,139 +87,6 @@ SHARD = "shard"
 
 WORD_RULES = "word_rules"
 """The file note that holds `SegmentInfo.word_rules`. Files of formats 1 to 5 do not have it."""
-
-NO_LABELS = b"{}"
-"""Empty labels as JSON. The labels column stores an empty row instead."""
-
-
-class MatchFields(NamedTuple):
-    """The columns of `StoredSubscriptions` that notifications need, for some subscriptions in any order."""
-
-    ids: ByteRows
-    labels: ByteRows
-    topics: ByteRows | None
-
-
-@dataclass(frozen=True, eq=False)
-class StoredSubscriptions:
-    """The stored fields of subscriptions, as columns indexed by ordinal.
-
-    Attributes
-    ----------
-    ids
-        UTF-8, strictly ascending.
-    bodies
-        `Body` as MessagePack, block-compressed except in files of format 1.
-    labels
-        JSON objects, ready to be copied into notifications, or empty rows. They are not compressed, because every
-        match reads them.
-    topics
-        The output topics' names, or empty rows. None stands for a column of empty rows.
-    policies
-        The alert policies as canonical JSON, or None if no subscription has one.
-    """
-
-    ids: ByteRows
-    bodies: PackedRows | ByteRows
-    labels: ByteRows
-    topics: ByteRows | None = None
-    policies: ByteRows | None = None
-
-    @classmethod
-    def of(cls, subscriptions: Sequence[Subscription]) -> StoredSubscriptions:
-        """Encode subscriptions as columns."""
-        has_topics = any(s.topic for s in subscriptions)
-        policies = [s.alert for s in subscriptions if s.alert is not None]
-        if 0 < len(policies) < len(subscriptions):
-            raise ValueError("subscriptions with alert policies need segments of their own; see split_by_policy")
-        return cls(
-            ByteRows.of([s.id.encode() for s in subscriptions]),
-            PackedRows.of([_encode_body(s) for s in subscriptions]),
-            ByteRows.of([_labels_encoder.encode(s.labels) if s.labels else b"" for s in subscriptions]),
-            ByteRows.of([(s.topic or "").encode() for s in subscriptions]) if has_topics else None,
-            ByteRows.of(list(map(cache(encode_policy), policies))) if policies else None,
-        )
-
-    @classmethod
-    def concatenate(cls, tables: Sequence[StoredSubscriptions]) -> StoredSubscriptions:
-        """Concatenate several tables."""
-        has_topics = any(t.topics is not None for t in tables)
-        policies = [t.policies for t in tables if t.policies is not None]
-        if 0 < len(policies) < len(tables):
-            raise ValueError("segments with alert policies cannot be merged with others")
-        return cls(
-            ByteRows.concatenate([t.ids for t in tables]),
-            PackedRows.concatenate([t.bodies for t in tables]),
-            ByteRows.concatenate([t.labels for t in tables]),
-            ByteRows.concatenate([t.topic_rows for t in tables]) if has_topics else None,
-            ByteRows.concatenate(policies) if policies else None,
-        )
-
-    def __len__(self) -> int:
-        return len(self.ids)
-
-    @cached_property
-    def topic_rows(self) -> ByteRows:
-        """``topics`` as a column in any case."""
-        return _empty_rows(len(self)) if self.topics is None else self.topics
-
-    @cached_property
-    def policy_rows(self) -> ByteRows:
-        """``policies`` as a column in any case."""
-        return _empty_rows(len(self)) if self.policies is None else self.policies
-
-    @cached_property
-    def key_shapes(self) -> KeyShapes:
-        """What the policies read from an event."""
-        return KeyShapes.of(ByteRows.of([]) if self.policies is None else self.policies)
-
-    def validity_periods(self) -> Iterator[tuple[int | None, int | None]]:
-        """Yield each subscription's ``not_before`` and ``not_after``, without decoding its expression."""
-        return ((body.not_before, body.not_after) for body in map(_raw_body_decoder.decode, self.bodies))
-
-    def take(self, ordinals: npt.NDArray[np.integer]) -> StoredSubscriptions:
-        """Copy the given rows, in the given order."""
-        ids, bodies, labels = self.ids.take(ordinals), self.bodies.take(ordinals), self.labels.take(ordinals)
-        optional = (None if column is None else column.take(ordinals) for column in (self.topics, self.policies))
-        return StoredSubscriptions(ids, bodies, labels, *optional)
-
-    def subscription(self, ordinal: int) -> Subscription:
-        """Decode one subscription."""
-        labels = self.labels[ordinal]
-        body = msgspec.structs.asdict(_body_decoder.decode(self.bodies[ordinal]))
-        return Subscription(
-            id=self.ids[ordinal].decode(),
-            expression=from_stored(body.pop("expression")),
-            labels=_labels_decoder.decode(labels) if labels else {},
-            topic=self.topic_rows[ordinal].decode() or None,
-            alert=None if self.policies is None else decode_policy(self.policies[ordinal]),
-            **body,
-        )
-
-    def subscriptions(self) -> list[Subscription]:
-        """Decode all subscriptions. Equal leaves share one object."""
-        leaves = SharedLeaves()
-        decode = _raw_body_decoder.decode
-        found: list[Subscription] = []
-        topics = [b""] * len(self) if self.topics is None else self.topics
-        policies = [None] * len(self) if self.policies is None else map(cache(decode_policy), self.policies)
-        for id_, data, labels, topic, policy in zip(self.ids, self.bodies, self.labels, topics, policies, strict=True):
-            body = decode(data)
-            found.append(
-                Subscription(
-                    id_.decode(),
-                    leaves.expression(bytes(body.expression)),
-                    body.priority,
-                    body.mode,
-                    body.threshold,
-                    body.not_before,
-                    body.not_after,
-                    _labels_decoder.decode(labels) if labels else {},
-                    topic.decode() if topic else None,
-                    policy,
-                )
-            )
-        return found
 
 
 @dataclass(frozen=True, eq=False)
@@ -281,7 +141,7 @@ class Segment:
 
     @classmethod
     def _from_file(cls, name: str, file: ArrayFile) -> Segment:
-        rows = _rows(file)
+        rows = read_rows(file)
         parts = {n.removeprefix("engine/"): array for n, array in file.arrays.items() if n.startswith("engine/")}
         shard, word_rules = int(file.notes.get(SHARD, 0)), int(file.notes.get(WORD_RULES, 1))
         info = SegmentInfo(name, file.bytes, len(rows), file.checksum, shard, word_rules, rows.policies is not None)
@@ -362,63 +222,4 @@ def _build_arrays(
     arrays = {f"engine/{part}": array for part, array in parts.items()}
     if statistics is not None and len(rows) >= STATISTICS_FROM:
         arrays[STATISTICS] = np.frombuffer(encode(statistics), np.uint8)
-    return arrays | _columns(rows)
-
-
-def _encode_body(s: Subscription) -> bytes:
-    """Encode a subscription's body.
-
-    Measuring the depth of every tree would cost as much as encoding it. The depth is therefore measured only if the
-    encoding is long or overflows the stack.
-    """
-    try:
-        encoded = _encoder.encode(_body(s, s.expression))
-        if len(encoded) <= MAX_SHALLOW_BYTES:
-            return encoded
-    except RecursionError:
-        pass
-    return _encoder.encode(_body(s, to_stored(s.expression)))
-
-
-def _body(s: Subscription, expression: StoredExpression) -> Body:
-    return Body(expression, s.priority, s.mode, s.threshold, s.not_before, s.not_after)
-
-
-def _columns(rows: StoredSubscriptions) -> dict[str, npt.NDArray[Any]]:
-    """Return the columns as named arrays for a file. If no subscription has labels, only one label offset is stored."""
-    ids, bodies, labels = rows.ids.small(), PackedRows.packed(rows.bodies), rows.labels.small()
-    arrays: dict[str, npt.NDArray[Any]] = {
-        "ids/data": ids.data,
-        "ids/offsets": ids.offsets,
-        "bodies/data": bodies.data,
-        "bodies/blocks": bodies.blocks,
-        "labels/data": labels.data,
-        "labels/offsets": labels.offsets if len(labels.data) else labels.offsets[:1],
-    }
-    if rows.topics is not None and len(rows.topics.data):
-        arrays |= {"topics/data": rows.topics.data, "topics/offsets": rows.topics.small().offsets}
-    if rows.policies is not None:
-        arrays |= {"policies/data": rows.policies.data, "policies/offsets": rows.policies.small().offsets}
-    return arrays
-
-
-def _rows(file: ArrayFile) -> StoredSubscriptions:
-    arrays = file.arrays
-    ids = ByteRows(arrays["ids/data"], arrays["ids/offsets"])
-    bodies: PackedRows | ByteRows
-    if "bodies/blocks" in arrays:
-        bodies = PackedRows(arrays["bodies/data"], arrays["bodies/blocks"], file.path)
-    else:
-        bodies = ByteRows(arrays["bodies/data"], arrays["bodies/offsets"])
-    offsets = arrays["labels/offsets"]
-    labels = ByteRows(arrays["labels/data"], offsets) if len(offsets) > 1 else _empty_rows(len(ids))
-    optional = (
-        ByteRows(arrays[f"{name}/data"], arrays[f"{name}/offsets"]) if f"{name}/data" in arrays else None
-        for name in ("topics", "policies")
-    )
-    return StoredSubscriptions(ids, bodies, labels, *optional)
-
-
-def _empty_rows(count: int) -> ByteRows:
-    """Return a column of empty rows. Its offsets are never written, so they use no physical memory."""
-    return ByteRows(np.zeros(0, np.uint8), np.zeros(count + 1, np.uint32))
+    return arrays | to_arrays(rows)
