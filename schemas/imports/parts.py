@@ -16,6 +16,9 @@ from tocsin.schemas.values import Value
 MAX_DEPTH: Final = 100
 """The maximum nesting depth of an imported filter. The importers are recursive."""
 
+LOG_SOURCE_PARTS: Final = ("product", "category", "service")
+"""The fields that describe the log source of a Sigma rule."""
+
 
 def unsupported_error(message: str, path: str) -> ValidationError:
     """Return the error for a construct that is malformed or has no equivalent in Tocsin."""

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from tocsin._distribution import install_command
 from tocsin.schemas.errors import TocsinError
-from tocsin.schemas.imports.parts import unsupported_error
+from tocsin.schemas.imports.parts import LOG_SOURCE_PARTS, unsupported_error
 
 if TYPE_CHECKING:
     from tocsin.schemas.imports.sigma.rule_set import RuleSet
-
-LOG_SOURCE_PARTS: Final = ("product", "category", "service")
 
 
 def from_sigma(

@@ -17,7 +17,7 @@ from sigma.rule import SigmaRule
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.expression import And, Expression
 from tocsin.schemas.filters.printer import format_filter
-from tocsin.schemas.imports.parts import combine, unsupported_error
+from tocsin.schemas.imports.parts import LOG_SOURCE_PARTS, combine, unsupported_error
 from tocsin.schemas.imports.sigma.correlations import convert_correlation
 from tocsin.schemas.imports.sigma.detections import convert_detection, equals_text
 from tocsin.schemas.imports.sigma.documents import parse_documents, read_documents
@@ -144,8 +144,7 @@ class RuleSet:
         if [name.lower() for name in names] not in ([], ["any"]):
             return any(self._find(name) is rule for name in names)
         source = source if isinstance(source, dict) else {}
-        parts = ("product", "category", "service")
-        return all(source.get(part) in (None, getattr(rule.logsource, part)) for part in parts)
+        return all(source.get(part) in (None, getattr(rule.logsource, part)) for part in LOG_SOURCE_PARTS)
 
     def _find(self, name: str) -> Rule | None:
         return self._named.get(name) or self._named.get(name.lower())
