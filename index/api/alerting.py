@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import timedelta
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -13,12 +13,15 @@ from tocsin.index.alerts.changes import ChangeTracker
 from tocsin.index.alerts.matching import match_policies
 from tocsin.index.alerts.messages import AlertEvent, Firing
 from tocsin.index.alerts.state import AlertState
-from tocsin.index.api.results import Alert
+from tocsin.index.api.batches import match_texts
+from tocsin.index.api.event_decoder import EventDecoder
+from tocsin.index.api.results import Alert, Match
+from tocsin.index.columns.byte_rows import Int64s
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.array_file import ArrayFile
 from tocsin.schemas.alerts import MAX_MEMORY_BYTES, MIN_MEMORY_BYTES, encode_policy
-from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.values import SCORE_SCALE
@@ -67,20 +70,27 @@ class MatcherAlerts:
             if old is not None and (new.alert is None or old.policy != encode_policy(new.alert)):
                 self.state.update((), [old.id])
 
-    def process(self, events: dict[int, AlertEvent]) -> list[tuple[int, Alert]]:
-        """Apply events, which are given by position, and return each alert with the position of its cause."""
-        positions = list(events)
-        return [(positions[firing.cause], _to_alert(firing)) for firing in self.state.process(list(events.values()))]
+    def notify(
+        self, snapshot: Snapshot, decoder: EventDecoder, texts: Sequence[bytes], times: Int64s, top: int, stops: bool
+    ) -> tuple[list[list[Match | Alert]], dict[int, ValidationError]]:
+        """Return the notifications of JSON events, and the errors. With ``stops``, an error leaves no state."""
+        pending: dict[int, AlertEvent] = {}
+
+        def collect(positions: Int64s, block: EventBlock) -> None:
+            if (alerting := snapshot.with_policies) is not None:
+                pending.update({positions.item(row): event for row, event in match_policies(alerting, block).items()})
+
+        matches, errors = match_texts(snapshot.without_policies, decoder, texts, times, top, stops, collect)
+        results, causes = cast(list[list[Match | Alert]], matches), list(pending)
+        if not (errors and stops):
+            self.follow(snapshot)
+            for firing in self.state.process(list(pending.values())):
+                results[causes[firing.cause]].append(_to_alert(firing))
+        return results, errors
 
     def advance(self, clock: int) -> list[Alert]:
         """Move the clock, and return the silences that are due."""
         return [_to_alert(firing) for firings in self.state.advance(clock) for firing in firings]
-
-
-def alert_events(snapshot: Snapshot, block: EventBlock) -> dict[int, AlertEvent]:
-    """Return the events of a block that any policy of the snapshot needs, by row."""
-    alerting = snapshot.with_policies
-    return {} if alerting is None else match_policies(alerting, block)
 
 
 def _to_alert(firing: Firing) -> Alert:

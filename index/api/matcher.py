@@ -10,19 +10,19 @@ from typing import Any, Self
 
 import numpy as np
 
-from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.api import conversion
-from tocsin.index.api.alerting import MatcherAlerts, alert_events
+from tocsin.index.api.alerting import MatcherAlerts
+from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
-from tocsin.index.api.conversion import EventInput, JsonText, SubscriptionInput
+from tocsin.index.api.conversion import EventInput, SubscriptionInput
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.memory_index import MemoryIndex
 from tocsin.index.api.oracle_search import Outcome, match_with_oracle
 from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Alert, Explanation, Match, Subscription
-from tocsin.index.api.search import match_block, match_event
-from tocsin.index.api.tables import Table, iterate_rows, iterate_subscriptions
+from tocsin.index.api.search import match_event
+from tocsin.index.api.tables import Table, iterate_subscriptions
 from tocsin.index.contract.engine import SelectiveEngine
 from tocsin.index.decoding.projection import EVERYTHING, projection_of
 from tocsin.index.engines import engine_named
@@ -37,8 +37,6 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Mode
-
-_EVENTS_PER_BLOCK = 2048
 
 
 class Matcher:
@@ -280,10 +278,12 @@ class Matcher:
             An event is invalid and there is no ``on_error``; the message names its position.
         """
         microseconds, limit = conversion.to_microseconds(time), conversion.to_top(top)
-        texts, errors = _to_texts(events)
+        texts, errors = to_texts(events)
         outcome = self._match_while_compiling(texts, microseconds, limit)
-        matches, rejected = outcome or self._match_blocks(texts, microseconds, limit, stops=on_error is None)
-        _report_errors(rejected | errors, on_error)
+        with delay_fork():
+            times, stops = np.full(len(texts), microseconds), on_error is None
+            matches, rejected = outcome or match_texts(*self._current(), texts, times, limit, stops)
+        report_errors(rejected | errors, on_error)
         return matches
 
     def notify(
@@ -311,29 +311,16 @@ class Matcher:
         ValidationError
             An event is invalid and there is no ``on_error``. None of the events is remembered.
         """
-        texts, errors = _to_texts(events)
+        texts, errors = to_texts(events)
         now, limit = conversion.to_microseconds(None), conversion.to_top(top)
         micros = np.array([now] * len(texts) if times is None else [*map(conversion.to_microseconds, times)], np.int64)
         if len(micros) != len(texts):
             raise TocsinError(f"there are {len(texts):,} events and {len(micros):,} times; give one time per event")
-        results: list[list[Match | Alert]] = [[] for _ in texts]
-        pending: dict[int, AlertEvent] = {}
         await_kernels(self._index.engine.name)
         with delay_fork(), self._lock:
-            snapshot = self._snapshot()
-            for start in range(0, len(texts), _EVENTS_PER_BLOCK):
-                part = slice(start, start + _EVENTS_PER_BLOCK)
-                rows, block, rejected = self._decoder_for(snapshot).decode_many(texts[part], micros[part], limit)
-                errors = {start + row: problem for row, problem in rejected.items()} | errors
-                positions = (start + rows).tolist()
-                for position, found in zip(positions, match_block(snapshot.without_policies, block), strict=True):
-                    results[position] += found
-                pending |= {positions[row]: event for row, event in alert_events(snapshot, block).items()}
-            if on_error is not None or not errors:
-                self._alerts.follow(snapshot)
-                for position, alert in self._alerts.process(pending):
-                    results[position].append(alert)
-        _report_errors(errors, on_error)
+            decoder = self._decoder_for(snapshot := self._snapshot())
+            results, rejected = self._alerts.notify(snapshot, decoder, texts, micros, limit, stops=on_error is None)
+        report_errors(rejected | errors, on_error)
         return results
 
     def advance(self, time: datetime | None = None) -> list[Alert]:
@@ -373,23 +360,6 @@ class Matcher:
         if outcome is None:
             await_kernels(self._index.engine.name)  # without the lock, so that small calls and forks go ahead
         return outcome
-
-    def _match_blocks(self, texts: list[bytes], time: int, top: int, stops: bool) -> Outcome:
-        """Match events with the engine. If ``stops`` is set, give up at the first block with an invalid event."""
-        matches: list[list[Match]] = []
-        errors: dict[int, ValidationError] = {}
-        with delay_fork():
-            snapshot, decoder = self._current()
-            for start in range(0, len(texts), _EVENTS_PER_BLOCK):
-                some = texts[start : start + _EVENTS_PER_BLOCK]
-                _, block, rejected = decoder.decode_many(some, np.full(len(some), time), top)
-                errors |= {start + row: problem for row, problem in rejected.items()}
-                if rejected and stops:
-                    break
-                matches += match_block(snapshot, block)
-                for row in sorted(rejected):
-                    matches.insert(start + row, [])
-        return matches, errors
 
     def _current(self) -> tuple[Snapshot, EventDecoder]:
         """Return the subscriptions as of now and their decoder. Both can be used without the lock."""
@@ -434,28 +404,3 @@ class Matcher:
         self._check_analyser()
         if self._loader is not None:
             raise TocsinError("a matcher from Matcher.open is read-only; use Matcher.load for a writable copy")
-
-
-def _to_texts(events: Iterable[EventInput] | Table) -> tuple[list[bytes], dict[int, ValidationError]]:
-    """Return the JSON of each event, and the errors of those that have none by position."""
-    if isinstance(events, Mapping | JsonText):
-        raise TypeError("expected an iterable of events; use match for a single event, or put it in a list")
-    texts: list[bytes] = []
-    errors: dict[int, ValidationError] = {}
-    for position, event in enumerate(iterate_rows(events)):
-        try:
-            texts.append(conversion.to_event_text(event))
-        except ValidationError as error:
-            errors[position] = error
-            texts.append(b"")  # invalid too, so it gets no matches
-    return texts, errors
-
-
-def _report_errors(
-    errors: dict[int, ValidationError], on_error: Callable[[int, ValidationError], object] | None
-) -> None:
-    """Raise the first error, or pass all to ``on_error``. That may use the matcher, so the caller holds no lock."""
-    for position, problem in sorted(errors.items()):
-        if on_error is None:
-            raise ValidationError(problem.code, f"event {position}: {problem.message}", problem.path)
-        on_error(position, problem)
