@@ -31,6 +31,7 @@ from tocsin.index.block.side_indexes.lookup import PLAN, SideIndexes
 from tocsin.index.block.side_indexes.truths import TooManyTruths
 from tocsin.index.block.sorting.match_sort import sort_matches
 from tocsin.index.block.translation.tables import SegmentTables
+from tocsin.index.block.translation.term_projections import project_by_value
 from tocsin.index.block.translation.translator import Translator
 from tocsin.index.block.traversal import all_matches, top_k
 from tocsin.index.block.traversal.context import MatchContext
@@ -116,10 +117,17 @@ class BlockMatcher:
         """Whether a block with the `projection` can be matched only if it also has its events."""
         return self._tables.reads_documents
 
+    def project_by_value(self, attribute: str, values: Sequence[str]) -> list[Projection]:
+        """Return the part of the `projection` that an event needs if it has just one of an attribute's ``values``."""
+        return project_by_value(self._parts, self._side, attribute, values)
+
+    @cached_property
+    def _side(self) -> SideIndexes | None:
+        return SideIndexes(self._parts, partial(BlockMatcher, words=self._words)) if PLAN in self._parts else None
+
     @cached_property
     def _tables(self) -> SegmentTables:
-        parts, open_ = self._parts, partial(BlockMatcher, words=self._words)
-        return SegmentTables(parts, SideIndexes(parts, open_) if PLAN in parts else None)
+        return SegmentTables(self._parts, self._side)
 
     def match(
         self, block: EventBlock, dead: UInt32s | None = None, most: int | None = None, floor: Int64s | None = None

@@ -14,6 +14,7 @@ from tocsin.index.api import event_decoder
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.block.chunks.translated_block import HITS, PENDING, REQUESTS
 from tocsin.index.block.engine import BlockEngine
+from tocsin.index.block.side_indexes import elements
 from tocsin.index.block.translation import guards
 from tocsin.index.decoding import block_builder
 from tocsin.index.events.event_block import NO_TIME, EventBlock
@@ -23,12 +24,13 @@ from tocsin.schemas.expression import And, Not, Or
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.limits import DEFAULT_LIMITS
 from tocsin.schemas.records import Subscription
+from tocsin.schemas.values import SCORE_SCALE
 
 RECORD = {"t": "one two", "n": 7, "m": 7, "items": [{"x": 1, "y": 2}], "p": [13.4, 52.5]}
 EXPENSIVE = (
     *("t contains 'two'", "t matches '[a-z ]+'", "t has 'two'", "n % 2 = 1", "substring(t, 5) = 'two'", "* = 7"),
     *("any items where (x = 1 and y = 2)", "p within 1 km of (52.5, 13.4)", "n = field(m)", "items.* = 2"),
-    *("count(items) = 1", "items is distinct from field(p)", "t has 'one' within 0 words of 'two'"),
+    *("count(items) + 1 = 2", "items is distinct from field(p)", "t has 'one' within 0 words of 'two'"),
     "at least 2 of (n = 7, m = 7, a = 1, b = 1, c = 1, d = 1, e = 1)",
 )
 CHEAP = (
@@ -68,10 +70,20 @@ def test_an_evaluator_is_not_called_for_events_without_its_attribute():
 COUNTED = [{}, *({"p": p} for p in (None, [], [None, None], {}, [[], []], [{}, {}], 1, [1, 1, 1])), {"p.x": 1}]
 
 
-def test_a_count_that_must_be_positive_is_computed_only_for_events_with_its_path():
-    matcher = opened(*(f"count(p{i}) > 1" for i in range(50)), *(f"count(q{i}) = 2" for i in range(50)))
-    translated = planned(matcher, scanned(matcher, [{"b": 1}, {"p7": [None, None]}, {"q7": [[], {}]}]))[0]
-    assert translated.request_event[: translated.size[REQUESTS]].tolist() == [1, 2]
+def test_the_kernel_counts_only_the_paths_that_an_event_has_or_is_a_candidate_for():
+    shapes = ("count(p{0}) > 1", "count(q{0}) = 2", "k = {0} and count(r{0}) < 3")
+    matcher = opened(*(shape.format(i) for shape in shapes for i in range(50)))
+    block = scanned(matcher, [{"b": 1}, {"p7": [None, None]}, {"q7": [[], {}]}, {"k": 7}, {"k": 7, "r7": [[], [], []]}])
+    translated = planned(matcher, block)[0]
+    assert translated.size[REQUESTS] == 0
+    assert np.diff(translated.offsets[:6]).tolist() == [0, 1, 1, 2, 2]
+    assert matcher.match(block).subscription.tolist() == [7, 57, 107]
+
+
+def test_a_count_scores_once_if_most_events_are_of_unknown_structure():
+    matcher = opened("count(p) in (0 ^2, 1 ^3)", "count(p) * 2 < 9")
+    found = matcher.match(scanned(matcher, [{"p.x": 1}, {"p": [1]}, {"p.x": 1}, {}, {"p.x": 1}]))
+    assert (found.score[found.subscription == 0] // SCORE_SCALE).tolist() == [3, 3, 3, 2, 3]
 
 
 @pytest.mark.parametrize(
@@ -103,9 +115,28 @@ def test_each_evaluator_gets_its_own_events():
 
 def test_many_element_paths_with_their_own_names_do_not_project_every_pair():
     matcher = opened(*(f"any p{i} where (x{i} = 1 and y = 2)" for i in range(100)))
-    assert sum(name.startswith("p") for name in matcher.projection.listed) == 100
+    assert sum(name.startswith("p") for name in matcher.projection.listed) == 300
+    assert not matcher.reads_documents
     records = [{"p7": [{"x7": 1, "y": 2}]}, {"p7": [{"x8": 1, "y": 2}]}]
     assert matcher.match(scanned(matcher, records)).subscription.tolist() == [7]
+
+
+def test_each_element_path_gets_the_names_and_paths_of_its_own_conditions(monkeypatch):
+    conditions = (
+        *("a = 1 and lower(b) = 'x'", "c exists or d is explicit null", "not e in (1, 2) and f contains 'x'"),
+        *("g > 1 and count(h) = 2", "any i where (j = 1 and k is object) and l % 2 = 1"),
+    )
+    element = {"a": 1, "b": "X", "d": None, "f": "x", "g": 2, "h": [1, 1], "i": {"j": 1, "k": {}}, "l": 3}
+    records = [{f"p{i}": [element, {}] for i in range(5)}, {"p2": element | {"e": 1}}]
+    filters = [f"any p{i} where ({condition})" for i, condition in enumerate(conditions)]
+    assert sorted(name for name in opened(*filters).projection.listed if "." in name) == [
+        *("p0.a", "p0.b", "p1.c", "p1.d", "p2.e", "p2.f", "p3.g", "p3.h", "p4.i", "p4.i.j", "p4.i.k", "p4.l")
+    ]
+    for limit in (elements.MAX_PROJECTED_NAMES, 1):
+        monkeypatch.setattr(elements, "MAX_PROJECTED_NAMES", limit)
+        matcher = opened(*filters)
+        assert matcher.reads_documents == (limit == 1)
+        assert matcher.match(scanned(matcher, records)).subscription.tolist() == [0, 1, 2, 3, 4]
 
 
 def test_all_fields_are_decoded_at_once_only_if_every_event_needs_them():

@@ -24,8 +24,8 @@ from tocsin.schemas.expression import SELF
 from tocsin.schemas.functions.structure import Paths, attributes_of, elements_of
 from tocsin.schemas.records import Event
 
-MAX_PROJECTED_NAMES = 1 << 13
-"""Every name of the nested index is projected below every path. If that gives more names, documents are read.
+MAX_PROJECTED_NAMES = 1 << 15
+"""Below each path, the names that its conditions read are projected. If there are more in total, documents are read.
 
 Each update that changes the projection takes a few microseconds per name.
 """
@@ -47,12 +47,13 @@ class ElementTests:
         self._paths = Paths(paths)
         self._matcher = open_(parts_below(parts, "index"))
         self._inner = inner = self._matcher.projection
-        is_small = len(paths) * len(inner.listed) <= MAX_PROJECTED_NAMES
+        needed = dict(zip(paths, self._matcher.project_by_value(PATH, paths), strict=True))
+        is_small = sum(len(one.names | one.paths) for one in needed.values()) <= MAX_PROJECTED_NAMES
         self._uses_nodes = is_small and not (self._matcher.reads_documents or config.DISABLE_JIT)  # type: ignore[attr-defined]
         names, below = set(paths), set(paths)
         if self._uses_nodes:
-            names |= {f"{path}.{name}" for path in paths for name in inner.names if not name.startswith("\0")}
-            below |= {f"{path}.{name}" for path in paths for name in inner.paths}
+            names |= {f"{path}.{name}" for path in paths for name in needed[path].names if not name.startswith("\0")}
+            below |= {f"{path}.{name}" for path in paths for name in needed[path].paths}
             self._tables = prepared(seeded_table(paths, 0)), prepared(inner.table)
             self._ids = [inner.listed.index(name) if name in inner.names else -1 for name in (PATH, SELF)]
         self._pool: list[EntryArrays] = []

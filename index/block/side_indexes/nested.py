@@ -35,6 +35,9 @@ class NestedMatcher(BoundedMatcher, Protocol):
     def reads_documents(self) -> bool:
         """Whether a block with that projection can be matched only if it also has its events."""
 
+    def project_by_value(self, attribute: str, values: Sequence[str]) -> list[Projection]:
+        """Return the part of the `projection` that an event needs if it has just one of an attribute's ``values``."""
+
 
 Build = Callable[[Sequence[Subscription]], Arrays]
 Open = Callable[[Parts], NestedMatcher]

@@ -17,7 +17,8 @@ from tocsin.index.events.derivations import Family, families
 from tocsin.index.events.derived_columns import columns_of
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
-from tocsin.index.logic.attribute_names import fields_prefix, parse_derivation
+from tocsin.index.logic.attribute_names import count_path, fields_prefix, parse_derivation
+from tocsin.schemas.expression import COUNT
 
 LOWER, FOLD, REVERSE = 1, 2, 4
 """The steps of a *variant*, which are applied in this order. A variant costs about as much as copying its value."""
@@ -34,6 +35,8 @@ class DerivedAttributes:
         The base attribute, the steps and the ordinal of each variant.
     evaluators
         The evaluators of all others, and of the attributes ``prefix.*``.
+    counted
+        The path of each evaluator of ``count(path)``, by its number. A kernel stands in for it if there are nodes.
     families
         All that derive from a plain attribute.
     """
@@ -54,7 +57,13 @@ class DerivedAttributes:
                 else:
                     others[name] = ordinal
         self.families = families([*others, *(names[ordinal] for _, _, ordinal in self.variants)])
-        self.evaluators = [_of_family(family, others) for family in families(others)]
+        evaluated = families(others)
+        self.evaluators = [_of_family(family, others) for family in evaluated]
+        self.counted = {
+            number: path
+            for number, family in enumerate(evaluated)
+            if family.function == COUNT and (path := count_path(family.names[0])) is not None
+        }
         if of_fields:
             self.evaluators.append(_of_fields(of_fields))
 
@@ -87,8 +96,11 @@ def _ordinals_of(family: Family, ordinals: Mapping[str, int]) -> Int32s:
 
 
 def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s, results: Results) -> None:
-    """Use the columns of the whole block if most events need them, because other segments can share those."""
-    if family in block.columns or 2 * len(events) > block.size:
+    """Use the columns of the whole block if most events need them, because other segments can share those.
+
+    Counts are the exception: the other events may have theirs from the kernel, and must not get them twice.
+    """
+    if family.function != COUNT and (family in block.columns or 2 * len(events) > block.size):
         _add_columns(family, ordinals, block, None, results)
     else:
         _add_columns(family, ordinals, block.select(events), events, results)

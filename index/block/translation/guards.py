@@ -219,11 +219,13 @@ def _add_guard(length, found):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def apply_guards(guards, rows, translated, first, stop, row_entry, state, wanted):  # type: ignore[no-untyped-def]
-    """Add 1 to the ``state`` of each evaluator whose state is ``wanted``, if one of its guards holds for an event.
+def apply_guards(tables, scratch, translated, first, stop, count):  # type: ignore[no-untyped-def]
+    """Mark the evaluators as needed that an event calls for or that have no triggers, if one of their guards holds.
 
-    The event has the entries ``first`` to ``stop`` of the log. ``row_entry`` (int32) is scratch space for `has_row`.
+    The event has the entries ``first`` to ``stop`` of the log. Evaluators without triggers are appended to the
+    ``count`` in ``scratch.called``, and the new number is returned.
     """
+    guards, row_entry, state, clock = tables.guards, scratch.row_entry, scratch.state, scratch.clock[0]
     for entry in range(first, stop):
         term = translated.log_term[entry]
         row_entry[translated.term_row[term]] = row_entry[translated.exists_row[term]] = entry
@@ -237,12 +239,17 @@ def apply_guards(guards, rows, translated, first, stop, row_entry, state, wanted
         if key + 1 >= len(guards.key_start):
             continue
         for run in range(guards.key_start[key], guards.key_start[key + 1]):
-            if state[guards.run_evaluator[run]] == wanted:
+            evaluator = guards.run_evaluator[run]
+            if state[evaluator] == clock or (tables.is_untriggered[evaluator] and state[evaluator] < clock):
                 guard, last = guards.run_start[run], guards.run_start[run + 1]
                 holds = guard == last
                 while guard < last and not holds:
-                    holds, guard = _holds(guards, guard, rows, translated, first, stop, row_entry), guard + 1
-                state[guards.run_evaluator[run]] += holds
+                    holds, guard = _holds(guards, guard, tables.rows, translated, first, stop, row_entry), guard + 1
+                if holds:
+                    if state[evaluator] < clock:
+                        scratch.called[count], count = evaluator, count + 1
+                    state[evaluator] = clock + 1
+    return count
 
 
 @inlined

@@ -16,12 +16,14 @@ from tocsin.index.block.chunks.translated_block import (
     TERMS,
     reserve,
 )
+from tocsin.index.block.translation.counts import read_count, tally_items
 from tocsin.index.block.translation.derived import FOLD, LOWER, REVERSE
 from tocsin.index.block.translation.guards import apply_guards, has_row
 from tocsin.index.block.translation.string_tests import run_tests
 from tocsin.index.columns.terms import find_key, home_slot
 from tocsin.index.events import block_arrays
 from tocsin.index.events.block_arrays import NULL, OBJECT, UNKNOWN
+from tocsin.index.events.encoding import INTEGER
 from tocsin.index.jit.kernel import inlined, kernel
 from tocsin.index.text.case_maps import MAX_GROWTH, map_case, reverse_text
 from tocsin.index.text.spans import KIND_BYTES, TEXT_KIND, copy_bytes
@@ -177,23 +179,56 @@ def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  #
                 return False
     if not is_known:
         count = _call_for(attributes + 1, tables, scratch, count)
-    has_guarded = False
+    has_guarded = tables.has_untriggered
     for evaluator in scratch.called[:count]:
         scratch.state[evaluator] += tables.guards.is_unguarded[evaluator]
         has_guarded |= not tables.guards.is_unguarded[evaluator]
     if has_guarded:
-        apply_guards(tables.guards, tables.rows, translated, first, stop, scratch.row_entry, scratch.state, needed - 1)
-    for evaluator in scratch.called[:count]:
-        if evaluator < tables.first_compiled and scratch.state[evaluator] == needed:
-            if not reserve(translated, REQUESTS, 1):
-                return False
-            n, translated.size[REQUESTS] = translated.size[REQUESTS], translated.size[REQUESTS] + 1
-            translated.request_event[n], translated.request_evaluator[n] = event, evaluator
+        count = apply_guards(tables, scratch, translated, first, stop, count)
+    if not _serve_needs(tables, scratch, block, is_known, event, count, translated):
+        return False
     for term in translated.log_term[first : stop if count else first]:
         for kind in range(2):
             evaluator = tables.strings.evaluator[translated.attribute[term], kind]
             if evaluator >= 0 and scratch.state[evaluator] == needed:
                 translated.is_tested[term, kind] = 1
+    return True
+
+
+@kernel
+def _serve_needs(tables, scratch, block, is_known, event, called, translated):  # type: ignore[no-untyped-def]
+    """Add the counts that an event of known structure needs, and request the other evaluators that Python calls."""
+    clock, first = scratch.clock[0], translated.size[TERMS]
+    for evaluator in scratch.called[:called]:
+        if evaluator >= tables.first_compiled or scratch.state[evaluator] == clock:
+            continue
+        if is_known and tables.count_path[evaluator] >= 0:
+            if translated.size[TERMS] == first:
+                tally_items(block.nodes, event, translated.ordinal, clock, scratch.tally)
+            items = read_count(tables.count_path[evaluator], clock, scratch.tally)
+            if not _add_integer(event, tables.count_attribute[evaluator], items, translated):
+                return False
+        elif reserve(translated, REQUESTS, 1):
+            n, translated.size[REQUESTS] = translated.size[REQUESTS], translated.size[REQUESTS] + 1
+            translated.request_event[n], translated.request_evaluator[n] = event, evaluator
+        else:
+            return False
+    if translated.size[TERMS] > first:
+        look_up_terms(tables.terms, translated, first, translated.size[TERMS])
+    return True
+
+
+@inlined
+def _add_integer(event, attribute, number, translated):  # type: ignore[no-untyped-def]
+    """Give an event a new term, which has yet to be looked up."""
+    if not (reserve(translated, TERMS, 1) & reserve(translated, KEY_BYTES, 9) & reserve(translated, ENTRIES, 1)):
+        return False
+    start = translated.size[KEY_BYTES]
+    translated.keys[start] = INTEGER
+    for byte in range(8):
+        translated.keys[start + 1 + byte] = number >> 8 * byte & 255
+    _log(event, translated.size[TERMS], 1.0, translated)
+    _append_term(attribute, start + 9, translated)
     return True
 
 

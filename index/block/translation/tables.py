@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from tocsin.index.block.chunks.term_lookup import TermTables
 from tocsin.index.block.format.layout import (
+    Bools,
     EndpointArrays,
     Int32s,
     Int64s,
@@ -16,8 +17,10 @@ from tocsin.index.block.format.layout import (
     PredicateArrays,
     ScoreArrays,
 )
+from tocsin.index.block.side_indexes.evaluator import Evaluator
 from tocsin.index.block.side_indexes.lookup import SideIndexes
 from tocsin.index.block.translation.count_triggers import add_count_triggers
+from tocsin.index.block.translation.counts import TALLY
 from tocsin.index.block.translation.derived import FOLD, LOWER, DerivedAttributes
 from tocsin.index.block.translation.guards import CHEAP, OPAQUE, Guards, derive_guards
 from tocsin.index.block.translation.string_tests import NEEDLES, PATTERNS, StringTables, StringTests
@@ -48,8 +51,12 @@ class Tables(NamedTuple):
     null_row, object_row
         int32 [attributes]: the id of the predicates ``explicit_null`` and ``is_object``, or 0.
     trigger_start, trigger
-        The evaluators that a value or node of each attribute calls for. Two more lists follow: the evaluators for
-        every event, and those for an event of unknown structure.
+        The evaluators that a value or node of each attribute calls for. Two more lists follow: the evaluators that
+        every event needs, and those for an event of unknown structure.
+    is_untriggered, has_untriggered
+        bool [evaluators]: whether any event needs the evaluator if a guard holds; and whether there is such a one.
+    count_path, count_attribute
+        int32 [evaluators]: for an evaluator of ``count(path)``, the ordinals of the path and of the count; else -1.
     first_compiled
         Evaluators from this number on are string tests. Python calls the others.
     """
@@ -65,6 +72,10 @@ class Tables(NamedTuple):
     object_row: Int32s
     trigger_start: Int64s
     trigger: Int32s
+    is_untriggered: Bools
+    has_untriggered: bool
+    count_path: Int32s
+    count_attribute: Int32s
     first_compiled: int
     guards: Guards
     rows: PredicateArrays
@@ -84,12 +95,15 @@ class TranslationScratch(NamedTuple):
         int32 [evaluators]: the evaluators that the event calls for.
     row_entry
         See `tocsin.index.block.translation.guards.has_row`.
+    tally
+        int64 [attributes, 3]; see `tocsin.index.block.translation.counts`.
     """
 
     clock: Int64s
     state: Int64s
     called: Int32s
     row_entry: Int32s
+    tally: Int64s
     needles: NeedleScratch
     patterns: PrefilterScratch
 
@@ -100,6 +114,7 @@ class TranslationScratch(NamedTuple):
         return cls(
             *(np.zeros(1, np.int64), np.zeros(evaluators, np.int64), np.empty(evaluators, np.int32)),
             np.zeros(tables.guards.first_in, np.int32),
+            np.zeros((len(tables.null_row), len(TALLY)), np.int64),
             NeedleScratch.of(strings.needles),
             PrefilterScratch.of(strings.patterns.prefilter),
         )
@@ -129,7 +144,7 @@ class SegmentTables:
         nulls, objects = (side.plan.nulls, side.plan.objects) if side else ({}, {})
         bases = [base for base, _, _ in derived.variants]
         triggers = [name for evaluator in self.evaluators for name in evaluator.triggers or ()]
-        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects]))
+        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects, *derived.counted.values()]))
         ordinal = {name: place for place, name in enumerate(every)}
         if len(every) > len(names):
             dictionary = Dictionary.build(np.zeros(len(every), np.int32), value_rows(every))
@@ -140,15 +155,17 @@ class SegmentTables:
         tests, count = _number_tests(parts, owner, len(self.evaluators))
         self.strings = StringTests(parts, 1 + len(parts["term_tags"]) + len(parts["exists_attribute"]), tests)
         rows = load_group(PredicateArrays, parts)
-        row_evaluator = _evaluators_of_rows(parts, rows, owner, tests) if count else np.zeros(0, np.int32)
-        called = [(attribute, test) for (attribute, _), test in _listed(tests) if owner[attribute] == CHEAP]
+        row_evaluator = evaluators_of_rows(parts, rows, owner, tests) if count else np.zeros(0, np.int32)
         for number, evaluator in enumerate(self.evaluators):
             row_evaluator[np.asarray(evaluator.rows, np.int64)] = number
-            own = [len(every)] if evaluator.triggers is None else [ordinal[name] for name in evaluator.triggers]
-            called += [(attribute, number) for attribute in (*own, *[len(every) + 1] * bool(evaluator.reads.paths))]
         guards = derive_guards(
             rows, load_group(PostingArrays, parts), load_group(ScoreArrays, parts), row_evaluator, count
         )
+        called, is_untriggered = _list_triggers(self.evaluators, ordinal, guards.is_unguarded)
+        called += [(attribute, test) for (attribute, _), test in _listed(tests) if owner[attribute] == CHEAP]
+        counts = np.full((2, count), -1, np.int32)
+        for number, path in derived.counted.items():
+            counts[:, number] = ordinal[path], ordinal[self.evaluators[number].attributes[0]]
 
         variants = [(ordinal[base], steps, attribute) for base, steps, attribute in derived.variants]
         variant_start, variant_steps, variant_attribute = _by_first(variants, len(every), 2)
@@ -166,6 +183,10 @@ class SegmentTables:
                 np.array([objects.get(name, 0) for name in every], np.int32),
                 trigger_start,
                 trigger,
+                is_untriggered,
+                bool(is_untriggered.any()),
+                counts[0],
+                counts[1],
                 len(self.evaluators),
                 guards,
                 rows,
@@ -180,6 +201,24 @@ class SegmentTables:
         self.projection = Projection.union([Projection(frozenset([*plain, *bases])), *reads])
         has_unscanned_paths = self.projection.paths != self.projection.scanned_paths
         self.reads_documents = has_unscanned_paths or any(evaluator.reads_documents for evaluator in self.evaluators)
+
+
+def _list_triggers(
+    evaluators: Sequence[Evaluator], ordinal: Mapping[str, int], is_unguarded: Bools
+) -> tuple[list[tuple[int, int]], Bools]:
+    """Return the pairs of a list of `Tables.trigger` and an evaluator, and `Tables.is_untriggered`."""
+    always, unknown = len(ordinal), len(ordinal) + 1
+    called, is_untriggered = [], np.zeros(len(is_unguarded), np.bool_)
+    for number, evaluator in enumerate(evaluators):
+        if evaluator.triggers is not None:
+            called += [(ordinal[name], number) for name in evaluator.triggers]
+        elif is_unguarded[number]:
+            called.append((always, number))
+        else:
+            is_untriggered[number] = True
+        if evaluator.reads.paths:
+            called.append((unknown, number))
+    return called, is_untriggered
 
 
 def _number_tests(parts: Parts, owner: Int32s, first: int) -> tuple[Int32s, int]:
@@ -197,7 +236,7 @@ def _listed(tests: Int32s) -> Iterable[tuple[list[int], int]]:
     return zip(np.argwhere(tests >= 0).tolist(), tests[tests >= 0].tolist(), strict=True)
 
 
-def _evaluators_of_rows(parts: Parts, rows: PredicateArrays, owner: Int32s, tests: Int32s) -> Int32s:
+def evaluators_of_rows(parts: Parts, rows: PredicateArrays, owner: Int32s, tests: Int32s) -> Int32s:
     """Return the evaluator of each predicate, given that of each attribute and of its string tests."""
     tags, endpoints = np.append(parts["term_tags"], -1), load_group(EndpointArrays, parts)
     first_terms = np.where(np.diff(rows.in_start) > 0, np.append(rows.in_term, -1)[rows.in_start[:-1]], -1)
