@@ -1,7 +1,10 @@
 """A running job applies a policy without any setting, and its clock advances while no events arrive."""
 
 from tests.e2e.harness import PATIENCE
+from tests.support.stream.scrape import get, samples
 from tests.support.waiting import wait_for
+from tocsin.stream.common.lock import read_holder
+from tocsin.stream.config.query_names import alert_topic_of
 from tocsin.stream.counts.store import alert_counts
 
 
@@ -26,6 +29,10 @@ def test_a_run_a_silence_and_a_plain_subscription_share_a_job(live):
     wanted = [("hot", first, "firing"), ("hot", third, "resolved"), ("plain", second, None), ("quiet", third, "silent")]
     assert sorted(found, key=lambda notification: notification[0]) == wanted
     assert [letter["tocsin.reason"] for letter in client.letters] == ["alert.combination"]
+
+    page = f"{read_holder(job.folder / 'index').endpoint}/metrics"
+    lag = "tocsin_lag_records", frozenset({("topic", alert_topic_of(job.settings)), ("partition", "0")})
+    wait_for(lambda: samples(get(page)[1]).get(lag) == 0, PATIENCE, "the metrics lack the stage's lag")
 
 
 def tuple_of(count):

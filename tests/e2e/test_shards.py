@@ -9,6 +9,7 @@ import signal
 import sys
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ from tests.e2e.cluster import JAVA_OPTIONS, TWO_EXECUTORS, StandaloneCluster
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.e2e.oracle import answer, as_subscriptions
 from tests.support.index.object_server import object_server
+from tests.support.waiting import wait_for
 from tocsin.index.segments.manifest import latest
 from tocsin.index.storage import files
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
@@ -35,10 +37,14 @@ PATHS = {"index_dir": "data/index", "checkpoint_dir": "data/checkpoint", "log_fi
 URL = "s3://tocsin-cluster/index"
 APPLICATION = Path(__file__).parents[2] / "deploy" / "submit.py"
 
-Records = dict[tuple[bool, int | None, int | None], list[tuple[bytes | None, bytes | None]]]
-"""Keys and values in order, grouped by (is a notification, output partition, event partition).
+THRESHOLDS, LOADS = range(0, 100, 5), [97, 99, 42, 0, 61, 61]
+RUN = {"per": ["$key"], "on_change": True, "resolved": True}
+"""The policy of a subscription ``load > T`` for each threshold. They fall into several shards."""
 
-The order between event partitions is undefined, because it depends on the micro-batch boundaries.
+Records = dict[tuple[Any, ...], list[tuple[bytes | None, bytes | None]]]
+"""Keys and values in order, grouped by (is a notification, output partition, event partition), or an alert's key.
+
+The order between these groups is undefined, because it depends on the micro-batch boundaries.
 """
 
 
@@ -51,9 +57,32 @@ class Recorder(Client):
 
     def _take(self, record: Message) -> None:
         is_notification = record.topic() == self.topics.notifications
-        partition = json.loads(record.value() or b"")["event"]["partition"] if is_notification else None
-        self.records[is_notification, record.partition(), partition].append((record.key(), record.value()))
+        value = json.loads(record.value() or b"") if is_notification else {"event": {"partition": None}}
+        group = is_notification, record.partition(), value["event"]["partition"]
+        self.records[(record.key(),) if "alert" in value else group].append((record.key(), record.value()))
         super()._take(record)
+
+    def await_alerts(self, count: int) -> list[tuple[str, int, str]]:
+        """Wait for so many alerts, and return the id, event offset and status of all, ordered by id."""
+
+        def has_all() -> bool:
+            self.job.process.check()
+            self.poll()
+            return sum("alert" in n for n in self.found) >= count
+
+        wait_for(has_all, PATIENCE, "some alerts did not arrive")
+        alerts = [(n["subscription"], n["event"]["offset"], n["alert"]["status"]) for n in self.found if "alert" in n]
+        return sorted(alerts, key=lambda alert: alert[0])
+
+
+def expected_alerts(offsets: list[int]) -> list[tuple[str, int, str]]:
+    """Return an alert for each crossing of a threshold, given the offsets of the events with `LOADS`."""
+    return [
+        (f"load-{threshold:02}", offset, "firing" if load > threshold else "resolved")
+        for threshold in THRESHOLDS
+        for offset, (before, load) in zip(offsets, pairwise([0, *LOADS]), strict=True)
+        if (before > threshold) != (load > threshold)
+    ]
 
 
 def submitted_job(broker: Any, topics: Topics, folder: Path, master: str, executors: dict[str, str]) -> JobUnderTest:
@@ -105,11 +134,13 @@ def recorded(broker: Any, job: JobUnderTest, dies: bool) -> Iterator[Recorder]:
 def test_two_executors_write_the_same_bytes_whatever_the_launcher_the_storage_and_the_shards(
     broker: Any, spark_or_none: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Both outputs equal the oracle's, although one job crashes. Few distinct scores produce many ties."""
+    """Both outputs, alerts included, are right although one job crashes. Few distinct scores produce many ties."""
     rng = random.Random(17)
     filters = {f"s{n}": f"a in ({n % 7}^0.5, {7 + n % 11}) and b > {rng.randrange(100)}" for n in range(300)}
     events: list[Any] = [{"a": rng.randrange(18), "b": rng.randrange(120)} for _ in range(1_500)]
     events += [{"a": [n, n + 7], "b": 99, "$top": n + 1} for n in range(7)]
+    policies = {f"load-{t:02}": {"filter": f"load > {t}", "alert": RUN} for t in THRESHOLDS}
+    loads = [("host", json.dumps({"load": load})) for load in LOADS]
     shared, found = Topics(), list[Recorder]()
     with StandaloneCluster(tmp_path) as cluster, object_server(tmp_path) as store:
         for name, value in store.environment.items():  # the cluster has started without them
@@ -127,19 +158,24 @@ def test_two_executors_write_the_same_bytes_whatever_the_launcher_the_storage_an
                 index = str(folder / "data" / "index")
             with contextlib.chdir(folder), recorded(broker, job, dies=shards == 5) as client:
                 if not found:
-                    client.subscribe({id_: {"filter": text} for id_, text in filters.items()})
+                    client.subscribe({id_: {"filter": text} for id_, text in filters.items()} | policies)
                     client.subscribe({"s2": {"filter": "a = 1"}})
                     client.subscribe({"s2": {"filter": filters["s2"]}})
                     client.unsubscribe(["s0", "s1"])
                     client.send(topics.events, b"k", b"no event")
+                    load_places = client.send_all(topics.events, loads[:2])
                     places = client.publish(events)
+                    load_places += client.send_all(topics.events, loads[2:])
+                    alerts = expected_alerts([offset for _, offset in load_places])
                 client.await_committed(client.job.events_group, topics.events)
+                assert client.await_alerts(len(alerts)) == alerts
                 if shards == 1 or spark_or_none is None:
                     assert len(cluster.executors()) == 2
                     assert any("-m tocsin.stream.spark.daemon" in command_of(p) for p in cluster.python_workers())
             manifest = latest(index)
             assert {entry.segment.shard for entry in manifest.segments} == set(range(shards))
-            assert sum(entry.alive for entry in manifest.segments) == len(filters) - 2
+            assert len({entry.segment.shard for entry in manifest.segments if entry.segment.alerts}) > shards // 2
+            assert sum(entry.alive for entry in manifest.segments) == len(filters) - 2 + len(policies)
             found.append(client)
         assert files.names(layout.root / "spool" / "events") != []
     assert list((tmp_path / "1").rglob("spool")) == [], "executors must not need the driver's folders"
