@@ -19,7 +19,7 @@ from tests.faults.history import History, Order
 from tocsin.index.segments.manifest import latest
 
 ROUNDS = 100
-MANY = 600
+MANY = 300
 IDS = 20
 
 

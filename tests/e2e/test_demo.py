@@ -88,6 +88,11 @@ def start() -> Iterator[Callable[[int], Demo]]:
     shutil.rmtree(folder, ignore_errors=True)
 
 
+def events_for(moment: str) -> int:
+    """Return enough events to keep the demo running after the moment. Until the job is ready, few are enough."""
+    return 20_000 if moment in ("done starting the job", "  matching: ") else 2_000
+
+
 def test_the_demo_checks_its_notifications_against_the_oracle_and_succeeds(start: Callable[[int], Demo]) -> None:
     demo = start(2000)
     demo.read_to("done starting the job")
@@ -108,15 +113,16 @@ def test_the_demo_checks_its_notifications_against_the_oracle_and_succeeds(start
     ("moment", "running", "number"),
     [
         ("jars", "", signal.SIGHUP),
-        ("done preparing flights and subscriptions", "", signal.SIGTERM),
+        ("jars", "", signal.SIGTERM),
         ("  starting the job", "org.apache.spark.deploy.SparkSubmit", signal.SIGINT),
+        pytest.param("done preparing flights and subscriptions", "", signal.SIGTERM, marks=pytest.mark.exhaustive),
         pytest.param("done starting the job", "", signal.SIGHUP, marks=pytest.mark.exhaustive),
     ],
 )
 def test_a_signal_at_any_moment_leaves_no_process_and_no_folder(
     start: Callable[[int], Demo], moment: str, running: str, number: signal.Signals
 ) -> None:
-    demo = start(20_000)
+    demo = start(events_for(moment))
     demo.read_to(moment)
     wait_for(lambda: bool(demo.members(running)), PATIENCE)
     os.killpg(demo.process.pid, number)  # a terminal signals the whole process group
@@ -136,7 +142,7 @@ def test_a_signal_at_any_moment_leaves_no_process_and_no_folder(
 def test_a_crashed_job_or_broker_ends_the_demo_with_the_tail_of_its_log(
     start: Callable[[int], Demo], moment: str, words: str, name: str
 ) -> None:
-    demo = start(20_000)
+    demo = start(events_for(moment))
     demo.read_to(moment)
     assert demo.members(words)
     processes.kill(demo.members(words))

@@ -4,26 +4,27 @@ from __future__ import annotations
 
 import os
 import signal
+import socket
 import subprocess
 from pathlib import Path
 
 from tests.support.stream.command_line import PATIENCE, CommandLine
-from tests.support.stream.console import tocsin
+from tests.support.stream.console import run_each, tocsin
+from tocsin.stream.kafka import clients
 
 
-def test_each_command_reports_an_unreachable_broker_in_one_line() -> None:
-    line = CommandLine("localhost:1")
+def test_each_command_reports_an_unreachable_broker_in_one_line(monkeypatch) -> None:
+    monkeypatch.setattr(clients, "CONNECT_SECONDS", 0.3)
+    monkeypatch.setattr(os, "umask", lambda mask: 0)  # the job would change it for all later tests
     calls = [["listen"], ["subscribe", "s", "a = 1"], ["dead-letters"], ["topics"], ["run"], ["publish", os.devnull]]
-    processes = [line.start(*call, stdout=subprocess.PIPE, stderr=subprocess.PIPE) for call in calls]
-    for call, process in zip(calls, processes, strict=True):
-        out, err = process.communicate(timeout=PATIENCE)
-        message = err.decode()
-        assert process.returncode == 1, call
-        assert out == b"", call
-        assert message.startswith("tocsin: "), call
-        assert "localhost:1" in message, call
-        assert "tocsin broker" in message, call
-        assert len(message.splitlines()) == 1, call
+    with socket.socket() as closed:  # never listens, so it refuses connections
+        closed.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{closed.getsockname()[1]}"
+        for call, result in run_each(calls, TOCSIN_KAFKA__BOOTSTRAP_SERVERS=address):
+            assert (result.returncode, result.stdout, len(result.stderr.splitlines())) == (1, "", 1), call
+            assert result.stderr.startswith("tocsin: "), call
+            assert address in result.stderr, call
+            assert "tocsin broker" in result.stderr, call
 
 
 def test_the_broker_command_serves_until_sigterm(tmp_path: Path) -> None:
