@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
-from functools import cached_property
 from typing import Any, Self
 
 import numpy as np
@@ -23,7 +22,6 @@ from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Alert, Explanation, Match, Subscription
 from tocsin.index.api.search import match_event
 from tocsin.index.api.tables import Table, iterate_subscriptions
-from tocsin.index.contract.engine import SelectiveEngine
 from tocsin.index.decoding.projection import EVERYTHING, projection_of
 from tocsin.index.engines import engine_named
 from tocsin.index.explain.explanation import explain
@@ -370,14 +368,8 @@ class Matcher:
     def _validate(self, given: SubscriptionInput) -> records.Subscription:
         with delay_fork():  # lazy imports, cached properties and RE2 take locks too
             record = conversion.to_subscription_record(given, self._limits)
-            if self._check_expressible is not None:
-                self._check_expressible(record)
+            self._index.check(record)
         return record
-
-    @cached_property
-    def _check_expressible(self) -> Callable[[records.Subscription], None] | None:
-        engine = self._index.engine
-        return engine.check if isinstance(engine, SelectiveEngine) else None  # cached: protocol checks are slow
 
     def _find(self, id_: str) -> records.Subscription | None:
         with delay_fork(), self._lock:

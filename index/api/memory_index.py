@@ -8,7 +8,7 @@ from dataclasses import replace
 import numpy as np
 
 from tocsin.index.columns.byte_rows import ByteRows
-from tocsin.index.contract.engine import Engine
+from tocsin.index.contract.engine import Engine, SelectiveEngine
 from tocsin.index.indexing import merge_policy
 from tocsin.index.indexing.compaction import stats_of
 from tocsin.index.indexing.merge_policy import MERGED_LIMIT
@@ -30,6 +30,7 @@ class MemoryIndex:
 
     def __init__(self, engine: Engine, snapshot: Snapshot | None = None) -> None:
         self.engine = engine
+        self._selective = engine if isinstance(engine, SelectiveEngine) else None  # once: protocol checks are slow
         self._snapshot = snapshot or Snapshot(0, (), {})
         self._tail: dict[str, Subscription | None] = {}  # None is a tombstone
         self._has_kernels, self._is_deferred = False, True
@@ -57,6 +58,11 @@ class MemoryIndex:
             deleted = set(live.dead.tolist())
             found |= {s.id: s for ordinal, s in enumerate(live.segment.rows.subscriptions()) if ordinal not in deleted}
         return {id_: subscription for id_, subscription in (found | self._tail).items() if subscription is not None}
+
+    def check(self, subscription: Subscription) -> None:
+        """Raise `tocsin.schemas.errors.ValidationError` if the engine cannot express a subscription."""
+        if self._selective is not None:
+            self._selective.check(subscription)
 
     def put(self, subscriptions: Iterable[Subscription]) -> None:
         """Add or replace subscriptions that the engine can express."""
