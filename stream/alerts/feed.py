@@ -69,7 +69,7 @@ class AlertFeed:
         self._layout, self._indexer = IndexDirectory.of(index), indexer
         self._segments = SegmentCache(self._layout)
         self._writer: ChangeWriter | None = None
-        self._version = -1
+        self._version, self._version_at_start = -1, context.progress.version
         self._entries: list[SegmentEntry] | None = None
         self._output: AlertOutput | None = None
         self._stage: AlertStage | None = None
@@ -121,8 +121,9 @@ class AlertFeed:
         TocsinError
             The version has policies and the job cannot use its log, or a transaction failed.
         """
-        has_none = self._stage is None and self._entries == [] and not self._indexer.has_added_policies
-        if has_none or version == self._version:
+        # A replayed micro-batch keeps its version, so later ones can have policies that an earlier run published.
+        had_none = self._stage is None and self._version >= self._version_at_start
+        if (had_none and not self._indexer.has_added_policies) or version == self._version:
             return
         entries = [
             entry for entry in read_manifest(self._layout, version).segments if entry.segment.alerts and entry.alive

@@ -176,6 +176,18 @@ def test_a_job_does_nothing_for_policies_until_it_has_one(job_with):
     assert [n["event"]["offset"] for n in job.alerts() if "alert" in n] == [2]
 
 
+def test_a_replayed_batch_with_an_older_version_does_not_hide_the_first_policy(job_with):
+    job = job_with()
+    job.subscribe({"plain": {"filter": "x = 2"}})
+    job.publish(0, {"x": 2})
+    job.start().handler._pinned_version(1)  # the run ends before it commits this batch
+    job.subscribe({"first": COOLDOWN})
+    job.start(keeps_folders=True).batch()
+    job.publish(0, {"x": 1})
+    job.run.batch()
+    assert [n["event"]["offset"] for n in job.alerts() if "alert" in n] == [1]
+
+
 def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job_with, armed):
     """The round stays open while the job is idle with one partition committed, and a new policy then ends it."""
     job = job_with("job.commit=tasks")

@@ -45,7 +45,7 @@ START_MILLIS = (int(time.time()) - 86_400) // 60 * 60_000
 
 
 class AlertingJob:
-    """An events topic of two partitions, some subscriptions, and the runs of a job. Each run has new folders."""
+    """An events topic of two partitions, some subscriptions, and the runs of a job. Runs usually get new folders."""
 
     def __init__(self, bootstrap, folder, *settings):
         names, self.folder = Topics(), folder
@@ -57,10 +57,10 @@ class AlertingJob:
         self.subscriptions, self.events, self.run, self.runs = {}, [[], []], None, 0
         self._producer = Producer(quiet(bootstrap))
 
-    def start(self, *settings):
+    def start(self, *settings, keeps_folders=False):
         self.close()
-        self.runs += 1
-        self.run = Run(self, load_settings(None, [*self.given, *settings], {}))
+        self.runs += not keeps_folders
+        self.run = Run(self, load_settings(None, [*self.given, *settings], {}), keeps_folders)
         return self.run
 
     def subscribe(self, changes):
@@ -106,12 +106,12 @@ class AlertingJob:
 
 
 class Run:
-    def __init__(self, job, settings):
+    def __init__(self, job, settings, keeps_folders):
         folder = job.folder / str(job.runs)
         self.job, self.checkpoint, self.log, self.number = job, folder / "checkpoint", [], 0
         place = IndexLocation.of(str(folder / "index"), self.checkpoint)
         for path in (place.folder, self.checkpoint):
-            path.mkdir(parents=True)
+            path.mkdir(parents=True, exist_ok=keeps_folders)
         self.settings, self.ends, self.instruments = settings, clients.BrokerMetadata(settings), Instruments("test")
         self.prepared = prepared = Preparation(settings, place, self.checkpoint, self.ends, self.log.append).prepare()
         encoding, say = notification_encoding(settings), self.log.append
@@ -126,7 +126,8 @@ class Run:
         (self.handler.checkpoint / "metadata").write_text('{"id":"query"}')
         (self.handler.checkpoint / "offsets").mkdir(exist_ok=True)
         self.task = IndexTask(place.address, "", None, None, shards=settings.job.shards)
-        self.index(job.subscriptions)
+        if not keeps_folders:
+            self.index(job.subscriptions)
         if prepared.alert_log.resumed is not None:
             self.feed.start(*prepared.alert_log.resumed)
 
