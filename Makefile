@@ -6,6 +6,7 @@
 #   make test-fast      run the quick tests, which need no Java
 #   make upgrade-test   kill a job of each earlier release mid-batch and resume it on the present code
 #   make check          check formatting, lint, types and import layers
+#   make figures        measure the published figures and write their tables (needs a JDK, Maven, Cargo and npm)
 #   make bench          run the end-to-end benchmark
 #   make papers         reproduce the figures of the papers with Tocsin's engines (FULL=1 for the original sizes)
 #   make faults         inject N=50 faults into a job under load, and count lost, duplicated and wrong notifications
@@ -37,7 +38,7 @@ COMPILE = $(BIN)/tocsin compile
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
 
-.PHONY: help demo console setup test test-all test-fast upgrade-test check bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden docs lock clean java
+.PHONY: help demo console setup test test-all test-fast upgrade-test check figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden docs lock clean java
 
 help:
 	@sed -n 's/^#   //p' Makefile
@@ -69,6 +70,9 @@ check: $(VENV)/.has-dev
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy --strict
 	$(BIN)/lint-imports
+
+figures: setup
+	$(BIN)/python -m benchmarks.figures $(ARGS)
 
 bench: setup
 	$(BIN)/python -m benchmarks.end_to_end $(ARGS)

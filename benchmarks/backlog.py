@@ -1,10 +1,10 @@
-"""Compare the whole job with an earlier release: its latency under a steady load, and how fast it drains a backlog.
+"""Measure the whole job: its latency under a steady load, and how fast it drains a backlog.
 
 Workload: the demo's flights (seed 2013) against generated subscriptions. Each contender gets its own broker and job on
-this machine. After a warm-up, the latency is measured at 1,000 events/s. The job then drains a backlog, while no
-generator or consumer runs.
+this machine: an empty Spark pipeline, the job in each commit mode, and a release. After a warm-up, the latency is
+measured at 1,000 events/s. The job then drains backlogs, while no generator or consumer runs.
 
-Command: ``python -m benchmarks.backlog [--top 1 10] [--commit driver tasks auto]``
+Command: ``python -m benchmarks.backlog [--top 1 10] [--commit driver tasks auto] [--release COMMIT]``
 """
 
 from __future__ import annotations
@@ -12,98 +12,121 @@ from __future__ import annotations
 import argparse
 import time
 from collections.abc import Sequence
+from statistics import median
+from typing import NamedTuple
 
 import msgspec
 import numpy as np
 from rich.console import Console
 
-from benchmarks.harness.flights import RunningJob, flights, running_job
+from benchmarks.harness.flights import flights, running_job
 from benchmarks.support import command, tables
 from benchmarks.support.releases import BASELINE, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
-from benchmarks.support.timing import processor
+from benchmarks.support.samples import Samples, format_median, format_spread
+from tocsin.stream.demo.workload import Workload
 
 RATE = 1_000
-WARM_UP_EVENTS = 60_000
+WARM_UP_EVENTS = 150_000
+UPDATES = 15
 MODES = ("driver", "tasks", "auto")
+EMPTY = "empty"
+
+
+class Effort(NamedTuple):
+    """The size of a run: its subscriptions, the events of a backlog, the seconds of a steady load, and the rounds."""
+
+    subscriptions: int
+    events: int
+    seconds: float
+    rounds: int
 
 
 class Row(msgspec.Struct, frozen=True):
-    """The figures of one job.
+    """The figures of one job, with a value for each round.
 
     Attributes
     ----------
+    contender
+        `EMPTY`, a value of ``job.commit``, or the commit of a release.
     cpu_microseconds
         CPU time per event of the backlog, by kind of process.
     p50, p99
         The latency under the steady load, in milliseconds.
+    update_milliseconds
+        The latency of an event that directly follows a new subscription, in an otherwise idle job.
     worker_megabytes
         The private memory of the largest worker, after the backlog.
     """
 
     contender: str
-    subscriptions: int
     top: int
-    backlog: int
-    events_per_second: float
-    cpu_microseconds: dict[str, float]
-    p50: float
-    p99: float
+    events_per_second: Samples
+    cpu_microseconds: dict[str, Samples]
+    p50: Samples
+    p99: Samples
+    update_milliseconds: Samples
     worker_megabytes: float
-    processor: str
 
 
 def main(argv: Sequence[str] | None = None) -> None:
     """Run the benchmark, print the table and store the figures in ``benchmarks/results``."""
     options = _parse_options(argv)
     require_folder()
-    console = Console()
-    release = check_out(BASELINE)
+    console, rows = Console(), list[Row]()
+    effort = Effort(options.subscriptions, options.events, options.seconds, options.rounds)
     workload = flights(options.subscriptions, console)
-    rows = []
-    for top in options.top:
-        for contender in (BASELINE, *options.commit):
-            console.print(f"top {top}, {contender}")
-            checkout = release if contender == BASELINE else None
-            settings = [f"job.top={top}", *([] if checkout else [f"job.commit={contender}"])]
-            with running_job(workload, options.subscriptions, console, *settings, release=checkout) as bench:
-                rows.append(_measure(bench, contender, top, options))
-            write_json(RESULTS / "backlog.json", rows)
+    jobs = [(contender, top) for top in options.top for contender in (options.release, *options.commit)]
+    for contender, top in [(EMPTY, 0), *jobs]:
+        rows.append(measure_job(workload, contender, top, effort, console))
+        write_json(RESULTS / "backlog.json", rows)
     print(format_table(rows))
 
 
-def _measure(bench: RunningJob, contender: str, top: int, options: argparse.Namespace) -> Row:
-    bench.load.burst(WARM_UP_EVENTS)
-    bench.job.await_lag(0)
-    bench.load.steady(RATE, options.seconds)
-    began, ended = bench.load.steady(RATE, options.seconds)
-    bench.job.await_lag(0)
-    time.sleep(1)  # let the last notifications arrive
-    p50, p99 = np.percentile(bench.clock.latencies(began, ended), [50, 99]).tolist()
-    drain = bench.drain(options.events)
-    return Row(
-        contender=contender,
-        subscriptions=options.subscriptions,
-        top=top,
-        backlog=options.events,
-        events_per_second=options.events / drain.seconds,
-        cpu_microseconds={kind: 1e6 * seconds / options.events for kind, seconds in drain.cpu_seconds.items()},
-        p50=p50,
-        p99=p99,
-        worker_megabytes=max(worker.memory_full_info().uss for worker in bench.workers()) / 1e6,
-        processor=processor(),
-    )
+def measure_job(workload: Workload, contender: str, top: int, effort: Effort, console: Console) -> Row:
+    """Start one contender, measure it and stop it."""
+    console.print("empty Spark pipeline" if contender == EMPTY else f"top {top}, {contender}")
+    release = None if contender in (EMPTY, *MODES) else check_out(contender)
+    settings = [f"job.top={top}", *([f"job.commit={contender}"] if contender in MODES else [])]
+    count, is_empty = effort.subscriptions, contender == EMPTY
+    with running_job(workload, count, console, *settings, release=release, empty=is_empty) as bench:
+        bench.load.burst(min(WARM_UP_EVENTS, effort.events))
+        bench.job.await_lag(0)
+        bench.load.steady(RATE, 2 * effort.seconds)
+        intervals = [bench.load.steady(RATE, effort.seconds) for _ in range(effort.rounds)]
+        bench.job.await_lag(0)
+        time.sleep(1)  # let the last notifications arrive
+        p50, p99 = np.array([np.percentile(bench.clock.latencies(*one), [50, 99]) for one in intervals]).T.tolist()
+        drains = [bench.drain(effort.events) for _ in range(effort.rounds)]
+        memory = max(worker.memory_full_info().uss for worker in bench.workers()) / 1e6
+        updates = [] if is_empty else bench.time_updates(UPDATES)
+    cpu = {kind: [1e6 * one.cpu_seconds[kind] / effort.events for one in drains] for kind in drains[0].cpu_seconds}
+    return Row(contender, top, [effort.events / one.seconds for one in drains], cpu, p50, p99, updates, memory)
 
 
 def format_table(rows: Sequence[Row]) -> str:
     """Return the figures as a Markdown table."""
-    kinds = [f"CPU of {kind}, µs" for kind in rows[0].cpu_microseconds]
-    header = ["Top", "Job", "Backlog, events/s", *kinds, "p50, ms", "p99, ms", "Worker memory, MB"]
-    lines = []
-    for row in rows:
-        figures = [row.events_per_second, *row.cpu_microseconds.values(), row.p50, row.p99, row.worker_megabytes]
-        lines.append([str(row.top), row.contender, *(f"{figure:,.0f}" for figure in figures)])
-    return tables.format_table(header, lines, ["--:", "---", *["--:"] * (len(header) - 2)]).rstrip()
+    kinds = " / ".join(rows[0].cpu_microseconds)
+    header = [
+        "Job",
+        "Backlog, events/s",
+        "p50, ms",
+        "p99, ms",
+        "After an update, ms",
+        f"CPU, µs: {kinds}",
+        "Worker, MB",
+    ]
+    lines = [
+        [
+            "Empty Spark pipeline" if row.contender == EMPTY else f"Top {row.top}, `{row.contender}`",
+            *map(format_spread, (row.events_per_second, row.p50, row.p99)),
+            format_median(row.update_milliseconds) if row.update_milliseconds else "–",
+            " / ".join(f"{median(samples):.0f}" for samples in row.cpu_microseconds.values()),
+            f"{row.worker_megabytes:,.0f}",
+        ]
+        for row in rows
+    ]
+    return tables.format_table(header, lines, ["---", *["--:"] * (len(header) - 1)])
 
 
 def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
@@ -111,8 +134,10 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--subscriptions", type=command.count, default=100_000)
     parser.add_argument("--top", type=command.count, nargs="+", default=[1, 10], help="values of job.top")
     parser.add_argument("--commit", nargs="+", choices=MODES, default=MODES, help="values of job.commit")
-    parser.add_argument("--events", type=command.count, default=600_000, help="size of the backlog")
-    parser.add_argument("--seconds", type=command.amount, default=20.0, help="of the warm-up and of the steady load")
+    parser.add_argument("--events", type=command.count, default=600_000, help="size of a backlog")
+    parser.add_argument("--seconds", type=command.amount, default=10.0, help="of each steady load")
+    parser.add_argument("--rounds", type=command.count, default=3)
+    parser.add_argument("--release", default=BASELINE, metavar="COMMIT", help=f"the release (default: {BASELINE})")
     return parser.parse_args(argv)
 
 

@@ -5,7 +5,7 @@ cooldown, which suppresses nine of ten matches. A round measures the latency at 
 backlog until its last notification is committed.
 
 Stage: 10,000 subscriptions with a cooldown, and 10 matches per event on random known keys (seed 1). The time per match
-includes decoding and merging the log's messages, and is the best of five rounds. The restart reads a snapshot.
+includes decoding and merging the log's messages. The restart reads a snapshot.
 
 Command: ``python -m benchmarks.alerts [--rounds 3] [--keys 100000 10000000]``
 """
@@ -13,7 +13,6 @@ Command: ``python -m benchmarks.alerts [--rounds 3] [--keys 100000 10000000]``
 from __future__ import annotations
 
 from collections.abc import Sequence
-from statistics import median
 
 import msgspec
 from rich.console import Console
@@ -22,15 +21,13 @@ from benchmarks.alerts.job import JobRound, measure_job
 from benchmarks.alerts.state import StateRow, measure_state
 from benchmarks.support import command
 from benchmarks.support.results import RESULTS, require_folder, write_json
-from benchmarks.support.tables import format_number, format_table
-from benchmarks.support.timing import processor
+from benchmarks.support.samples import format_ratio, format_spread
+from benchmarks.support.tables import format_table
 
 
 class AlertResults(msgspec.Struct, frozen=True):
     """The stored figures."""
 
-    processor: str
-    subscriptions: int
     rounds: list[JobRound]
     states: list[StateRow]
 
@@ -51,27 +48,26 @@ def main(argv: Sequence[str] | None = None) -> None:
         states.append(measure_state(keys))
     if options.rounds:
         rounds += measure_job(options.subscriptions, options.backlog, options.seconds, options.rounds, console)
-    results = AlertResults(processor(), options.subscriptions, rounds, states)
-    write_json(RESULTS / "alerts.json", results)
-    print(format_results(results))
+        print(format_rounds(rounds))
+    write_json(RESULTS / "alerts.json", AlertResults(rounds, states))
+    print(format_states(states))
 
 
-def format_results(results: AlertResults) -> str:
-    """Return the tables. The job's figures are medians, with the range over the rounds."""
+def format_rounds(rounds: Sequence[JobRound]) -> str:
+    """Return the table of the job without and with policies."""
+    plain, alerts = ([one for one in rounds if one.has_policies == wanted] for wanted in (False, True))
+    figures = {
+        "Backlog, events/s": [[one.events_per_second for one in some] for some in (plain, alerts)],
+        "p50 latency, ms": [[one.p50 for one in some] for some in (plain, alerts)],
+    }
+    lines = [[name, *map(format_spread, pair), format_ratio(pair[1], pair[0])] for name, pair in figures.items()]
+    return format_table(["Job", "Without policies", "All with a cooldown", "Ratio"], lines, ["---", *["--:"] * 3])
 
-    def spread(values: list[float]) -> str:
-        return f"{format_number(median(values))} ({format_number(min(values))} to {format_number(max(values))})"
 
-    jobs = [
-        (name, spread([one.events_per_second for one in own]), spread([one.p50 for one in own]))
-        for name, wanted in (("without policies", False), ("all with a cooldown", True))
-        if (own := [one for one in results.rounds if one.has_policies == wanted])
+def format_states(states: Sequence[StateRow]) -> str:
+    """Return the table of the stage."""
+    lines = [
+        [f"{keys:,}", format_spread(microseconds), f"{size:.0f}", format_spread(restart)]
+        for keys, microseconds, size, restart in map(msgspec.structs.astuple, states)
     ]
-    states = [list(map(format_number, msgspec.structs.astuple(row))) for row in results.states]
-    job_header = [f"{results.subscriptions:,} subscriptions", "backlog, events/s", "p50 latency, ms"]
-    return "\n".join(
-        [
-            format_table(job_header, jobs, ["---", "--:", "--:"]),
-            format_table(["keys", "µs per match", "bytes per key", "restart, s"], states, ["--:"] * 4),
-        ]
-    )
+    return format_table(["Keys", "CPU per match, µs", "Bytes per key", "Restart, s"], lines, ["--:"] * 4)

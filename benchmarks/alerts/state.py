@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 import psutil
 
+from benchmarks.support.samples import Samples
 from tocsin.index.alerts.messages import AlertEvent, Definition, MatchGroup
 from tocsin.index.alerts.state import AlertState
 from tocsin.stream.alerts.position import AlertOutput, Position
@@ -28,16 +29,16 @@ from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.workers.encoding import Encoding
 
 SUBSCRIPTIONS, MATCHES = 10_000, 10
-SAMPLE, REPEATS, SEED = 20_000, 5, 1
+SAMPLE, REPEATS, RESTARTS, SEED = 20_000, 5, 3, 1
 
 
 class StateRow(msgspec.Struct, frozen=True):
     """The CPU time per suppressed match, the resident memory per key, and the time to load the snapshot."""
 
     keys: int
-    microseconds_per_match: float
+    microseconds_per_match: Samples
     bytes_per_key: float
-    restart_seconds: float
+    restart_seconds: Samples
 
 
 def measure_state(keys: int) -> StateRow:
@@ -51,8 +52,8 @@ def measure_state(keys: int) -> StateRow:
     resident = psutil.Process().memory_info().rss - before
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name:
         samples = (_events(rng.choices(range(pairs), k=SAMPLE)) for _ in range(REPEATS))
-        seconds = min(_time_round(state, events, Path(name)) for events in samples)
-        return StateRow(keys, 1e6 * seconds / SAMPLE / MATCHES, resident / keys, _time_restart(state, Path(name)))
+        times = [1e6 * _time_round(state, events, Path(name)) / SAMPLE / MATCHES for events in samples]
+        return StateRow(keys, times, resident / keys, [_time_restart(state, Path(name)) for _ in range(RESTARTS)])
 
 
 def _events(numbers: Iterable[int]) -> list[AlertEvent]:

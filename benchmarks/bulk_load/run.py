@@ -10,12 +10,12 @@ Command: ``python -m benchmarks.bulk_load [--size 1000000] [--text] [--restart] 
 
 from __future__ import annotations
 
-import argparse
 import tempfile
 import time
-from collections import Counter
+from collections import defaultdict
 from itertools import pairwise
 from pathlib import Path
+from typing import NamedTuple
 
 import psutil
 from confluent_kafka import Consumer, Producer
@@ -42,6 +42,15 @@ SAMPLE = 100_000
 READY_SECONDS = 3_000.0
 PROGRESS_SECONDS = 20.0
 """Seconds between progress messages during a load."""
+
+
+class Load(NamedTuple):
+    """The number of subscriptions, whether they are filter text, whether the job then restarts, and the seed."""
+
+    size: int
+    text: bool
+    restart: bool
+    seed: int = 1
 
 
 class MemoryWatch(Watch):
@@ -74,15 +83,20 @@ def main() -> None:
     options = arguments.parse_args()
     require_folder()
     console = Console(width=150)
+    report(measure_load(Load(options.size, options.text, options.restart, options.seed), console), console)
+
+
+def measure_load(load: Load, console: Console) -> Outcome:
+    """Load the subscriptions into a new job on a new broker."""
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-", ignore_cleanup_errors=True) as name:
         folder = Path(name)
-        phases = _phases(folder / "sample", options.seed, options.text, min(SAMPLE, options.size))
+        phases = _phases(folder / "sample", load.seed, load.text, min(SAMPLE, load.size))
         console.print(f"one core: {phases}")
         with Broker(folder / "broker") as broker:
-            report(_measure(broker.bootstrap_servers, folder, options, phases, console), console)
+            return _measure(broker.bootstrap_servers, folder, load, phases, console)
 
 
-def _measure(bootstrap: str, folder: Path, options: argparse.Namespace, phases: Phases, console: Console) -> Outcome:
+def _measure(bootstrap: str, folder: Path, options: Load, phases: Phases, console: Console) -> Outcome:
     settings = _settings(bootstrap, folder)
     ensure_topics(settings)
     console.print(f"putting {options.size:,} records on the topic")
@@ -92,7 +106,7 @@ def _measure(bootstrap: str, folder: Path, options: argparse.Namespace, phases: 
     segments = [Segment.open(folder / "index", entry.segment.name) for entry in latest(folder / "index").segments]
     restarted = _first_match(settings, folder, options.seed, console) if options.restart else (None, None)
     console.print(f"restarted: {restarted}")
-    parts: Counter[str] = Counter()
+    parts = defaultdict[str, float](float)
     for segment in segments:
         for array, data in segment.file.arrays.items():
             parts[array.split("/")[0]] += data.nbytes / options.size

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -60,16 +60,22 @@ def main() -> None:
     parser.add_argument("--sql", choices=SQL_MODES, nargs="+", default=list(SQL_MODES), help="evaluation modes")
     options = parser.parse_args()
     results.require_folder()
-    flights = list(flight_events(options.events))
+    rows = list[Row]()
+    for row in measure_sizes(options.subscriptions, options.events, options.sql):
+        rows.append(row)
+        results.write_json(results.RESULTS / "dataframes.json", rows)
+
+
+def measure_sizes(sizes: Sequence[int], event_count: int, modes: Sequence[str]) -> Iterator[Row]:
+    """Start Spark, and compare the methods for each number of subscriptions."""
+    flights = list(flight_events(event_count))
     spark = _session()
     try:
-        events, rows = cached_frame(spark, flights), list[Row]()
-        for round_, count in enumerate((WARM_UP_SUBSCRIPTIONS, *options.subscriptions)):
+        events = cached_frame(spark, flights)
+        for round_, count in enumerate((WARM_UP_SUBSCRIPTIONS, *sizes)):
             expressions = {id_: body["expression"] for id_, body in generated_subscriptions(flights, count, 1)}
-            measured = compare(events, expressions, options.sql)
-            if round_:
-                rows += measured
-                results.write_json(results.RESULTS / "dataframes.json", rows)
+            measured = compare(events, expressions, modes)
+            yield from measured if round_ else ()
     finally:
         spark.stop()
 

@@ -7,7 +7,7 @@ import signal
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -66,6 +66,23 @@ class RunningJob:
         seconds, after = time.monotonic() - started, self._cpu_seconds()
         return Drain(seconds, {kind: after[kind] - before[kind] for kind in after})
 
+    def time_updates(self, count: int) -> list[float]:
+        """Publish subscriptions, each followed by an event that it matches; return the latencies in milliseconds."""
+        with closing(LatencyProbe(self.broker.bootstrap_servers, self.job.settings.topics.notifications)) as probe:
+            while probe.await_next(0, 2) is None:  # until the probe has its partitions
+                self.job.subscribe({"update": b'{"filter": "update = -1"}'})
+                self.load.one(b'{"update": -1}')
+                self.job.await_lag(0)
+            time.sleep(1)
+            began = time.time()
+            for number in range(count):
+                known = len(probe.arrivals)
+                self.job.subscribe({f"update-{number}": b'{"filter": "update = %d"}' % number})
+                self.load.one(b'{"update": %d}' % number)
+                if probe.await_next(known, 60) is None:
+                    raise TimeoutError("the event after a new subscription gave no notification within 60 s")
+            return list(map(float, probe.latencies(began, time.time())))
+
     def _members(self) -> list[psutil.Process]:
         driver = psutil.Process(self.job.pid)
         return [driver, *processes.children_of(driver)]
@@ -97,6 +114,7 @@ def running_job(
     *settings: str,
     trace: Path | None = None,
     release: Path | None = None,
+    empty: bool = False,
 ) -> Iterator[RunningJob]:
     """Run a job with the workload's last ``count`` subscriptions, and the other arguments as in `BenchJob`."""
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name, Broker() as broker:
@@ -108,6 +126,7 @@ def running_job(
             trace=trace,
             patience=loading_seconds(count),
             release=release,
+            empty=empty,
         )
         began = time.monotonic()
         job.subscribe(dict(list(workload.subscriptions.items())[-count:]))

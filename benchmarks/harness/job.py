@@ -10,7 +10,8 @@ from typing import Self
 import msgspec
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from benchmarks.support.releases import job_command
+from benchmarks.harness.empty_pipeline import pipeline_command
+from benchmarks.support.releases import ROOT, job_command
 from tocsin.stream.commit.trace import VARIABLE
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.driver.job_process import JobProcess
@@ -43,6 +44,8 @@ class BenchJob:
         The startup timeout in seconds.
     release
         The checkout of a release to run instead of the present code. It writes no metrics file.
+    empty
+        Run `benchmarks.harness.empty_pipeline` instead of the job.
     """
 
     def __init__(
@@ -53,6 +56,7 @@ class BenchJob:
         trace: Path | None = None,
         patience: float = READY_SECONDS,
         release: Path | None = None,
+        empty: bool = False,
     ) -> None:
         self._patience = patience
         self._environment = {} if trace is None else {VARIABLE: str(trace)}
@@ -76,6 +80,9 @@ class BenchJob:
         if release is not None:
             self._process.command = job_command(self.settings, folder)
             self._environment["PYTHONPATH"] = str(release)
+        if empty:
+            self._process.command = pipeline_command(folder / "tocsin.toml")
+            self._environment["PYTHONPATH"] = str(ROOT)
 
     def subscribe(self, bodies: dict[str, bytes]) -> None:
         """Publish subscriptions to the subscriptions topic."""

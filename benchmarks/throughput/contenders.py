@@ -4,7 +4,7 @@ A contender reads a workload's folder: ``events`` (one JSON object per line), an
 then answers each command on its standard input with one line of JSON:
 
 * ``answers``: an object whose ``matches`` lists the numbers of each event's matching rules;
-* ``load``: the thread's CPU nanoseconds that it took to parse and index the rules;
+* ``load``: the thread's CPU nanoseconds to parse and index the rules once more;
 * ``threads SIZE COUNT``, for Tocsin: the throughput of two threads that share a matcher, relative to that of one;
 * ``STAGE SIZE COUNT``: the thread's CPU nanoseconds to take the first COUNT events, SIZE at a time, up to a `Stage`.
 """
@@ -33,6 +33,9 @@ HERE = Path(__file__).parent
 JVM_OPTIONS = ("--add-modules=jdk.incubator.vector", "-XX:+UseParallelGC", "-Xms3g", "-Xmx3g", "-XX:+AlwaysPreTouch")
 """Lucene uses the Vector API if it is enabled. With a growing heap, page faults would count as matching time."""
 
+JDK_VARIABLE = "BENCH_JAVA_HOME"
+"""Names a JDK for the peers alone, so that the job can run on another."""
+
 Stage = Literal["matches", "notifications", "many", "call"]
 """A worker's path from record bytes to matches or to notification bytes; a library call for many events or for one."""
 
@@ -60,7 +63,7 @@ class Contender:
         return int(self._ask(f"{stage} {size} {count}")) / count / 1e3
 
     def load_seconds(self) -> float:
-        """Return the CPU time that it took to load the rules."""
+        """Load the rules once more, and return the CPU time."""
         return int(self._ask("load")) / 1e9
 
     def thread_speed_up(self, size: int, count: int) -> float:
@@ -96,12 +99,11 @@ def start_tocsin(
     """Index the workload and an extra subscription, and start the present code or the checkout of a release."""
     environment = os.environ | ({} if release is None else {"PYTHONPATH": str(release)})
     script = [sys.executable, "-P", "-W", "ignore::DeprecationWarning", str(HERE / "tocsin_contender.py")]
-    places = [str(folder), str(folder / f"index-{name}")]
-    build = [*script, "build", *places]
+    arguments = [str(folder), str(folder / f"index-{name}"), msgspec.json.encode(extra).decode()]
     # Building has its own process, so that it does not count towards the contender's memory.
-    if subprocess.run([*build, msgspec.json.encode(extra).decode()], env=environment, check=False).returncode:
+    if subprocess.run([*script, "build", *arguments], env=environment, check=False).returncode:
         raise TocsinError(f"{name} could not index the workload; its error is above")
-    return _running(name, [*script, "serve", *places], environment)
+    return _running(name, [*script, "serve", *arguments], environment)
 
 
 def start_peer(name: Peer, folder: Path) -> AbstractContextManager[Contender]:
@@ -121,11 +123,13 @@ def _rust_command(name: Peer) -> list[str]:
 
 
 def _java_command(name: Peer) -> list[str]:
-    java = str(java_executable())
+    java = str(Path(os.environ[JDK_VARIABLE], "bin", "java") if JDK_VARIABLE in os.environ else java_executable())
+    if shutil.which(java) is None:
+        raise TocsinError(f"{java} does not exist; point {JDK_VARIABLE} at a JDK")
     modules = subprocess.run([java, "--list-modules"], capture_output=True, text=True, check=False).stdout
     compiler = re.search(r"jdk\.compiler@(\d+)", modules)
     if compiler is None or int(compiler[1]) < 21:
-        raise TocsinError(f"{name} runs on a JDK of version 21 or newer; point JAVA_HOME at one, or pass --no-peers")
+        raise TocsinError(f"{name} needs a JDK 21 or newer; point {JDK_VARIABLE} at one, or pass --no-peers")
     class_path = ROOT / "build" / "peers.classpath"
     pom = HERE / "peers" / "pom.xml"
     if not class_path.exists() or class_path.stat().st_mtime < pom.stat().st_mtime:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from benchmarks.support.samples import Samples, format_median, format_rounded
 from benchmarks.support.tables import format_table
 
 PRESENT = "Tocsin"
@@ -22,7 +23,7 @@ COLUMNS = {
 
 
 class Row(msgspec.Struct, frozen=True):
-    """One contender on one workload.
+    """One contender on one workload, with a value for each round.
 
     Attributes
     ----------
@@ -36,6 +37,8 @@ class Row(msgspec.Struct, frozen=True):
         The CPU time to parse and index the rules.
     thread_speed_up
         The throughput of two threads that share a matcher, relative to one, in large blocks.
+    index_bytes
+        The size of Tocsin's saved index.
     """
 
     workload: str
@@ -44,11 +47,11 @@ class Row(msgspec.Struct, frozen=True):
     contender: str
     matches: int
     different: int
-    microseconds: dict[str, float]
+    microseconds: dict[str, Samples]
     megabytes: float
-    processor: str
-    load_seconds: float | None = None
-    thread_speed_up: float | None = None
+    load_seconds: Samples
+    thread_speed_up: Samples
+    index_bytes: int
 
 
 def format_tables(rows: Sequence[Row]) -> str:
@@ -56,10 +59,11 @@ def format_tables(rows: Sequence[Row]) -> str:
     header = ["Workload", "Matches per event", "Contender", *COLUMNS.values(), "Load, s", "Two threads", "Memory, MB"]
     lines = []
     for row in rows:
-        first = [f"`{row.workload}`", _number(row.matches / row.events)] if row.contender == PRESENT else ["", ""]
-        times = [_number(row.microseconds[case]) if case in row.microseconds else "–" for case in COLUMNS]
-        others = ["–" if value is None else f"{value:.2f}" for value in (row.load_seconds, row.thread_speed_up)]
-        lines.append([*first, row.contender, *times, *others, f"{row.megabytes:,.0f}"])
+        first = (
+            [f"`{row.workload}`", format_rounded(row.matches / row.events)] if row.contender == PRESENT else ["", ""]
+        )
+        figures = [*map(row.microseconds.get, COLUMNS), row.load_seconds, row.thread_speed_up, [row.megabytes]]
+        lines.append([*first, row.contender, *(format_median(one) if one else "–" for one in figures)])
     notes = [
         f"{row.workload}: {row.contender} differs in {row.different:,} of {row.matches:,} matches"
         for row in rows
@@ -67,7 +71,3 @@ def format_tables(rows: Sequence[Row]) -> str:
     ]
     table = format_table(header, lines, ["---", "--:", "---", *["--:"] * (len(COLUMNS) + 3)])
     return "\n".join(["CPU microseconds per event", "", table, *notes])
-
-
-def _number(value: float) -> str:
-    return f"{value:,.0f}" if value >= 10 else f"{value:.1f}"

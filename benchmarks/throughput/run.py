@@ -10,7 +10,6 @@ Command: ``python -m benchmarks.throughput [WORKLOAD ...] [--rounds 7] [--releas
 from __future__ import annotations
 
 import argparse
-import statistics
 import tempfile
 from collections.abc import Sequence
 from contextlib import ExitStack
@@ -20,7 +19,6 @@ from typing import NamedTuple
 from benchmarks.support import command
 from benchmarks.support.releases import BASELINE, check_out
 from benchmarks.support.results import RESULTS, read_rows, require_folder, write_json
-from benchmarks.support.timing import processor
 from benchmarks.throughput.contenders import Answers, Contender, Stage, start_peer, start_tocsin, write_workload
 from benchmarks.throughput.report import PRESENT, Row, format_tables
 from benchmarks.throughput.workloads import WORKLOADS, Workload, make_workload
@@ -50,22 +48,34 @@ CASES = {
 """A task gets blocks of 2,048 events from a backlog, and about 32 at 1,000 events/s on two partitions."""
 
 
+class Effort(NamedTuple):
+    """The rounds of matching, the repetitions of loading, and a peer's seconds of warm-up per case."""
+
+    rounds: int
+    loads: int
+    warm_up: float
+
+
 def main(argv: Sequence[str] | None = None) -> None:
     """Run the benchmark, print its tables and store the figures in ``benchmarks/results``."""
     options = _parse_options(argv)
     require_folder(RESULTS)
-    release = None if options.no_release else check_out(options.release)
+    release = None if options.no_release else (options.release, check_out(options.release))
+    effort = Effort(options.rounds, options.loads, options.warm_up)
     file = RESULTS / "throughput.json"
     for name in options.workloads or WORKLOADS:
-        print(f"{name}: indexing", flush=True)
-        fresh = _measure(name, make_workload(name, options.scale), release, options)
+        fresh = measure(name, make_workload(name, options.scale), effort, not options.no_peers, release)
         rows = [row for row in read_rows(file, Row) if row.workload != name] + fresh
         rows.sort(key=lambda row: list(WORKLOADS).index(row.workload))
         write_json(file, rows)
     print(format_tables(rows))
 
 
-def _measure(name: str, workload: Workload, release: Path | None, options: argparse.Namespace) -> list[Row]:
+def measure(
+    name: str, workload: Workload, effort: Effort, peers: bool, release: tuple[str, Path] | None = None
+) -> list[Row]:
+    """Measure the present code, the workload's peers if wanted, and a release given by its commit and checkout."""
+    print(f"{name}: indexing", flush=True)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="tocsin-bench-")))
         write_workload(workload, folder)
@@ -73,9 +83,9 @@ def _measure(name: str, workload: Workload, release: Path | None, options: argpa
         for label, extra in workload.extras.items():
             contenders.append(stack.enter_context(start_tocsin(f"{PRESENT} + {label}", folder, extra=extra)))
         # The first release cannot import rules, and lacks operators of the detection rules.
-        if release is not None and (options.release != BASELINE or (workload.filters and name != "detection")):
-            contenders.append(stack.enter_context(start_tocsin(options.release, folder, release)))
-        if not options.no_peers:
+        if release is not None and (release[0] != BASELINE or (workload.filters and name != "detection")):
+            contenders.append(stack.enter_context(start_tocsin(release[0], folder, release[1])))
+        if peers:
             contenders += [stack.enter_context(start_peer(peer, folder)) for peer in workload.peers]
         events = len(workload.events)
         cases = {
@@ -86,17 +96,18 @@ def _measure(name: str, workload: Workload, release: Path | None, options: argpa
         }
         print(f"{name}: warming up", flush=True)
         for (contender, _), case in cases.items():
-            _warm_up(contender, case, options.warm_up * (1 if contender.name in workload.peers else 0.1))
+            _warm_up(contender, case, effort.warm_up * (1 if contender.name in workload.peers else 0.1))
         times: dict[tuple[Contender, str], list[float]] = {key: [] for key in cases}
-        for round_ in range(1, options.rounds + 1):
-            print(f"{name}: round {round_} of {options.rounds}", flush=True)
+        for round_ in range(1, effort.rounds + 1):
+            print(f"{name}: round {round_} of {effort.rounds}", flush=True)
             for (contender, label), case in cases.items():
                 times[contender, label].append(contender.time(*case))
         memory = [contender.megabytes() for contender in contenders]  # before the answers add to it
         answers = [contender.answers() for contender in contenders]
-        loads = [contender.load_seconds() for contender in contenders]
         _, size, count = cases[contenders[0], "many"]
-        speed_up = statistics.median(contenders[0].thread_speed_up(size, count) for _ in range(options.rounds))
+        speed_up = [contenders[0].thread_speed_up(size, count) for _ in range(min(effort.rounds, 5))]
+        loads = [[contender.load_seconds() for contender in contenders] for _ in range(effort.loads)]
+        index_bytes = sum(file.stat().st_size for file in (folder / f"index-{PRESENT}").rglob("*") if file.is_file())
     return [
         Row(
             workload=name,
@@ -105,13 +116,13 @@ def _measure(name: str, workload: Workload, release: Path | None, options: argpa
             contender=contender.name,
             matches=sum(map(len, found.matches)),
             different=compare_answers(contender.name, found, answers[0], workload.exact),
-            microseconds={label: statistics.median(times[one, label]) for one, label in times if one is contender},
+            microseconds={label: times[one, label] for one, label in times if one is contender},
             megabytes=megabytes,
-            processor=processor(),
-            load_seconds=load,
-            thread_speed_up=speed_up if contender is contenders[0] else None,
+            load_seconds=[load[place] for load in loads],
+            thread_speed_up=[] if place else speed_up,
+            index_bytes=0 if place else index_bytes,
         )
-        for contender, found, megabytes, load in zip(contenders, answers, memory, loads, strict=True)
+        for place, (contender, found, megabytes) in enumerate(zip(contenders, answers, memory, strict=True))
     ]
 
 
@@ -135,6 +146,7 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = command.parser("benchmarks.throughput", __doc__)
     parser.add_argument("workloads", nargs="*", metavar="WORKLOAD", help=f"{', '.join(WORKLOADS)} (default: all)")
     parser.add_argument("--rounds", type=command.count, default=7)
+    parser.add_argument("--loads", type=command.count_or_none, default=1, help="how often to time loading the rules")
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for the number of subscriptions")
     parser.add_argument(
         "--warm-up", type=command.amount_or_none, default=4.0, help="seconds per case for a peer; Tocsin gets a tenth"

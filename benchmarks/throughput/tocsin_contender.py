@@ -1,8 +1,8 @@
 """Tocsin as a contender; `benchmarks.throughput.contenders` describes the protocol.
 
 The same script runs the present code and any release, so it uses the names that the first release has. The present code
-keeps those as aliases. Arguments: ``build | serve``, the workload's folder, the index directory, and for ``build`` an
-extra subscription or ``null``.
+keeps those as aliases. Arguments: ``build | serve``, the workload's folder, the index directory, and an extra
+subscription or ``null``.
 """
 
 from __future__ import annotations
@@ -10,9 +10,11 @@ from __future__ import annotations
 import hashlib
 import json
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -25,7 +27,7 @@ HAS_API = matcher.__name__.startswith("tocsin.")
 """The first release has no ``tocsin.Matcher``, and cannot import rules."""
 
 
-def build(folder: Path, index: str, extra: object) -> int:
+def build(folder: Path, extra: object, index: str) -> int:
     """Index the workload in one segment, as version 1, and return the CPU nanoseconds. An id is a line number."""
     if not HAS_API:
         return _build_without_api(folder, index)
@@ -136,7 +138,7 @@ def _library_calls(index: str) -> tuple[Callable[[bytes], object], Callable[[lis
     return lambda value: match_many([value]), match_many
 
 
-def serve(worker: Worker, load_nanoseconds: int) -> None:
+def serve(worker: Worker, load: Callable[[str], int]) -> None:
     """Answer the commands on standard input."""
     for line in sys.stdin:
         command, *numbers = line.split()
@@ -144,7 +146,8 @@ def serve(worker: Worker, load_nanoseconds: int) -> None:
         if command == "answers":
             reply = worker.answers()
         elif command == "load":
-            reply = load_nanoseconds
+            with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as folder:
+                reply = load(f"{folder}/index")
         elif command == "threads":
             reply = worker.thread_speed_up(*map(int, numbers))
         else:
@@ -155,8 +158,8 @@ def serve(worker: Worker, load_nanoseconds: int) -> None:
 
 
 if __name__ == "__main__":
-    load_file = Path(f"{sys.argv[3]}.load")
+    build_index = partial(build, Path(sys.argv[2]), json.loads(sys.argv[4]))
     if sys.argv[1] == "build":
-        load_file.write_text(str(build(Path(sys.argv[2]), sys.argv[3], json.loads(sys.argv[4]))))
+        build_index(sys.argv[3])
     else:
-        serve(Worker(Path(sys.argv[2]), sys.argv[3]), int(load_file.read_text()))
+        serve(Worker(Path(sys.argv[2]), sys.argv[3]), build_index)

@@ -10,8 +10,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial, reduce
 from typing import Any, Literal, NamedTuple
 
+from benchmarks.harness.subscription_records import SLICE, records
 from benchmarks.throughput import datasets
 from benchmarks.throughput.detection import EVENTS, DetectionModel
+from benchmarks.workloads.ads import Ads
+from tocsin.schemas.codecs.json_codec import encode_event
 from tocsin.stream.demo.flights import flight_events
 
 SEED = 1
@@ -188,6 +191,13 @@ def broad_flights(count: int, rng: random.Random) -> Workload:
     return Workload(rng.sample(flights, 128), filters)
 
 
+def advertisements(count: int, _: random.Random) -> Workload:
+    """The contracts of `benchmarks.workloads.ads`, and events that ask for the top 10."""
+    slices = (records(SEED, first, min(SLICE, count - first), text=True) for first in range(0, count, SLICE))
+    filters = [json.loads(body)["filter"] for some in slices for _, body in some]
+    return Workload([json.loads(encode_event(event)) | {"$top": 10} for event in Ads(SEED).events(4096)], filters)
+
+
 def news(count: int, rng: random.Random) -> Workload:
     """Queries for two or three words of a random article, matched against whole articles."""
     articles = datasets.articles()
@@ -229,6 +239,7 @@ WORKLOADS: dict[str, tuple[Callable[[int, random.Random], Workload], int]] = {
     "globs": (partial(patterns, "title glob '*{}*{}*'"), 100_000),
     "regexes": (partial(patterns, "title matches '.*{}[^.]*{}s?.*'"), 100_000),
     "fan-out": (broad_flights, 30_000),
+    "ads": (advertisements, 1_000_000),
 }
 """Each workload's generator and its number of subscriptions.
 

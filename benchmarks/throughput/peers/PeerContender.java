@@ -88,6 +88,10 @@ public class PeerContender {
         }
     }
 
+    static Library load(String name, List<String> rules) throws Exception {
+        return name.equals("event-ruler") ? new EventRuler(rules) : new LuceneMonitor(rules);
+    }
+
     public static void main(String[] arguments) throws Exception {
         Path folder = Path.of(arguments[1]);
         List<String> rules = Files.readAllLines(folder.resolve("rules"));
@@ -95,9 +99,7 @@ public class PeerContender {
                 .map(line -> line.getBytes(StandardCharsets.UTF_8))
                 .toList();
         var clock = ManagementFactory.getThreadMXBean();
-        long beforeLoad = clock.getCurrentThreadCpuTime();
-        Library library = arguments[0].equals("event-ruler") ? new EventRuler(rules) : new LuceneMonitor(rules);
-        long load = clock.getCurrentThreadCpuTime() - beforeLoad;
+        Library library = load(arguments[0], rules);
         var commands = new BufferedReader(new InputStreamReader(System.in));
         for (String line = commands.readLine(); line != null; line = commands.readLine()) {
             if (line.equals("answers")) {
@@ -105,7 +107,10 @@ public class PeerContender {
                 continue;
             }
             if (line.equals("load")) {
-                System.out.println(load);
+                library = null; // the heap need not hold two
+                long started = clock.getCurrentThreadCpuTime();
+                library = load(arguments[0], rules);
+                System.out.println(clock.getCurrentThreadCpuTime() - started);
                 continue;
             }
             String[] words = line.split(" ");

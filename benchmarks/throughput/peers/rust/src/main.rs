@@ -41,15 +41,16 @@ fn main() {
     let read = |name| fs::read_to_string(Path::new(&arguments[2]).join(name)).unwrap();
     let (rules, events) = (read("rules"), read("events"));
     let events: Vec<&str> = events.lines().collect();
-    let started = thread_nanoseconds();
-    let library = if arguments[1] == "RSigma" { rsigma(&rules) } else { quamina(&rules) };
-    let load = thread_nanoseconds() - started;
+    let load = || if arguments[1] == "RSigma" { rsigma(&rules) } else { quamina(&rules) };
+    let library = load();
     for line in io::stdin().lines().map(Result::unwrap) {
         if line == "answers" {
             let matches: Vec<_> = events.iter().map(|event| library(event)).collect();
             println!("{}", serde_json::json!({ "matches": matches }));
         } else if line == "load" {
-            println!("{load}");
+            let started = thread_nanoseconds();
+            let _loaded = black_box(load());
+            println!("{}", thread_nanoseconds() - started);
         } else {
             let count: usize = line.rsplit(' ').next().unwrap().parse().unwrap();
             let started = thread_nanoseconds();

@@ -1,0 +1,1 @@
+"""Measures every published figure in one run, and writes the tables and the chart."""

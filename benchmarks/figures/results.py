@@ -1,0 +1,78 @@
+"""The stored figures of one run, and the machine and code that they describe."""
+
+from __future__ import annotations
+
+import hashlib
+import platform
+import re
+import subprocess
+from importlib.metadata import version
+from pathlib import Path
+
+import msgspec
+import psutil
+
+from benchmarks import backlog
+from benchmarks.alerts.job import JobRound
+from benchmarks.alerts.state import StateRow
+from benchmarks.bulk_load.report import Outcome
+from benchmarks.dataframes.run import Row as FrameRow
+from benchmarks.support.releases import ROOT
+from benchmarks.support.results import RESULTS
+from benchmarks.support.timing import processor
+from benchmarks.throughput.report import Row as LibraryRow
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.jvm.java import java_executable
+
+FILE = RESULTS / "figures.json"
+
+
+class Setting(msgspec.Struct, frozen=True):
+    """What all figures of a run share. ``sources`` is a digest of the product's code."""
+
+    hardware: str
+    software: str
+    sources: str
+    scale: float
+
+
+class Figures(msgspec.Struct):
+    """The parts of a run. A part that has not been measured yet is empty."""
+
+    setting: Setting
+    seconds: float = 0
+    library: dict[str, list[LibraryRow]] = {}
+    jobs: dict[str, backlog.Row] = {}
+    loads: list[Outcome] = []
+    alert_rounds: list[JobRound] = []
+    alert_states: list[StateRow] = []
+    dataframes: list[FrameRow] = []
+
+
+def read_figures(file: Path = FILE) -> Figures:
+    """Return the stored figures."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=Figures)
+    except (OSError, msgspec.DecodeError) as error:
+        raise TocsinError(f"{file} cannot be read ({error}); restore it, or measure from the start") from None
+
+
+def describe_setting(scale: float) -> Setting:
+    """Describe this machine and this checkout."""
+    cpu_info = Path("/proc/cpuinfo")
+    model = re.search(r"^model name\s*: (.+)$", cpu_info.read_text() if cpu_info.exists() else "", re.MULTILINE)
+    name = model[1] if model else platform.machine()
+    memory = psutil.virtual_memory().total / 2**30
+    java = subprocess.run([java_executable(), "--version"], capture_output=True, text=True, check=True).stdout.split()[
+        1
+    ]
+    digest = hashlib.sha256()
+    for file in sorted(file for top in ("schemas", "index", "stream") for file in (ROOT / top).rglob("*.py")):
+        digest.update(file.read_bytes())
+    return Setting(
+        hardware=f"{psutil.cpu_count()} cores, {name} ({processor()}), {memory:.0f} GiB of memory",
+        software=f"Tocsin {version('tocsin')}, Python {platform.python_version()}, Numba {version('numba')}, "
+        f"Spark {version('pyspark')}, Java {java}",
+        sources=digest.hexdigest()[:16],
+        scale=scale,
+    )

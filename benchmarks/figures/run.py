@@ -1,0 +1,112 @@
+"""Measure every published figure, and write the tables of docs/performance.md and README.md.
+
+The parts are the other benchmarks with fixed options. Results are stored after each step, and ``--resume`` continues an
+interrupted run if the machine and the product's code are the same. A trial with ``--scale`` or ``BENCH_RESULTS`` prints
+its tables and leaves the pages alone.
+
+Command: ``python -m benchmarks.figures [--resume | --report] [--scale 0.01]``
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator, Sequence
+from functools import cache
+
+import psutil
+from rich.console import Console
+
+from benchmarks import backlog
+from benchmarks.alerts.job import measure_job
+from benchmarks.alerts.state import measure_state
+from benchmarks.bulk_load.run import Load, measure_load
+from benchmarks.dataframes.run import measure_sizes
+from benchmarks.figures.chart import draw_chart
+from benchmarks.figures.pages import PAGES, fill_page
+from benchmarks.figures.results import FILE, Figures, describe_setting, read_figures
+from benchmarks.figures.tables import JOBS, LOADED, ONE_SUBSCRIBER, WORKLOADS, format_sections
+from benchmarks.harness.flights import flights
+from benchmarks.support import command
+from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write, write_json
+from benchmarks.throughput import run as throughput
+from benchmarks.throughput.workloads import make_workload
+from tocsin.schemas.errors import TocsinError
+
+ROUNDS = 3
+"""The repetitions of the slow measurements."""
+
+MATCHING_ROUNDS = 9
+BUSY_PERCENT = 15
+
+
+def main(argv: Sequence[str] | None = None) -> None:
+    """Measure what is missing, and publish it."""
+    parser = command.parser("benchmarks.figures", __doc__)
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--resume", action="store_true", help="continue an interrupted run")
+    choice.add_argument("--report", action="store_true", help="write the pages from the stored figures")
+    parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for all sizes, for a trial")
+    options = parser.parse_args(argv)
+    if options.scale != 1 and VARIABLE not in os.environ:
+        parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
+    require_folder()
+    figures = read_figures() if options.report else _measure(options.scale, options.resume)
+    sections = format_sections(figures)
+    draw_chart(figures, RESULTS / "peers.png")
+    if VARIABLE in os.environ:
+        print(*sections.values(), sep="\n")
+        return
+    for page in PAGES:
+        write(page, fill_page(page.read_text(encoding="utf-8"), sections))
+        print(f"wrote the tables of {page}")
+
+
+def _measure(scale: float, resume: bool) -> Figures:
+    setting, console = describe_setting(scale), Console()
+    figures = read_figures() if resume else Figures(setting)
+    if figures.setting != setting:
+        raise TocsinError("the stored figures are for another machine, scale or code; run again without --resume")
+    if VARIABLE not in os.environ and (busy := psutil.cpu_percent(3)) > BUSY_PERCENT:
+        raise TocsinError(
+            f"the processors are {busy:.0f} % busy; stop other work, or set {VARIABLE}=FOLDER for a trial"
+        )
+    began = time.monotonic() - figures.seconds
+    for step in _run_steps(figures, console):
+        figures.seconds = time.monotonic() - began
+        write_json(FILE, figures)
+        console.rule(f"{step}: done at minute {figures.seconds / 60:.1f}")
+    return figures
+
+
+def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
+    """Add each missing result to the figures, and yield its name."""
+    scale = figures.setting.scale
+
+    def scaled(size: int) -> int:
+        return max(round(size * scale), 1)
+
+    for name in (*WORKLOADS, ONE_SUBSCRIBER):
+        if name not in figures.library:
+            effort = throughput.Effort(MATCHING_ROUNDS, ROUNDS if name in LOADED else 0, warm_up=3 * scale)
+            figures.library[name] = throughput.measure(name, make_workload(name, scale), effort, peers=True)
+            yield name
+    sizes = backlog.Effort(scaled(100_000), scaled(400_000), max(8 * scale, 1), ROUNDS)
+    workload = cache(lambda: flights(sizes.subscriptions, console))
+    for name, (contender, top) in JOBS.items():
+        if name not in figures.jobs:
+            figures.jobs[name] = backlog.measure_job(workload(), contender, top, sizes, console)
+            yield name
+    while len(figures.loads) < ROUNDS:
+        figures.loads.append(measure_load(Load(scaled(1_000_000), text=True, restart=True), console))
+        yield "initial load"
+    if not figures.alert_rounds:
+        seconds = max(scaled(6), 2)
+        figures.alert_rounds = list(measure_job(scaled(100_000), scaled(200_000), seconds, ROUNDS, console))
+        yield "alerts in the job"
+    for keys in (100_000, 10_000_000)[len(figures.alert_states) :]:
+        figures.alert_states.append(measure_state(scaled(keys)))
+        yield "alert stage"
+    if not figures.dataframes:
+        figures.dataframes = list(measure_sizes([scaled(1_000)] * ROUNDS, scaled(5_000), ["default"]))
+        yield "DataFrames"

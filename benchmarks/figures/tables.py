@@ -1,0 +1,183 @@
+"""The published tables."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from statistics import median
+
+from benchmarks import backlog
+from benchmarks.alerts.run import format_rounds, format_states
+from benchmarks.figures.results import Figures
+from benchmarks.support.samples import (
+    WITHIN_NOISE,
+    Samples,
+    format_median,
+    format_ratio,
+    format_rounded,
+    format_spread,
+    overlap,
+)
+from benchmarks.support.tables import format_table
+from benchmarks.throughput.report import PRESENT, Row
+from tocsin.schemas.errors import TocsinError
+
+WORKLOADS = {
+    "webhooks": "patterns, GitHub webhooks",
+    "flights-5k": "patterns, flights",
+    "flights-100k": "patterns, flights",
+    "patterns-5k": "patterns with `anything-but`, flights",
+    "detection": "detection rules, log events",
+    "news": "keyword queries, news articles",
+    "globs": "globs, headlines",
+    "regexes": "regular expressions, headlines",
+    "fan-out": "broad filters, flights",
+    "ads": "advertising contracts, top 10",
+}
+"""The rules and events of each published workload of `benchmarks.throughput`."""
+
+ONE_SUBSCRIBER = "one-subscriber"
+LOADED = ("flights-100k", "detection", "news")
+"""The workloads whose time to load is published."""
+
+JOBS = {
+    "empty pipeline": (backlog.EMPTY, 0),
+    "top 1": ("driver", 1),
+    "top 10": ("driver", 10),
+    "top 10, tasks": ("tasks", 10),
+}
+
+CALLS = {"many": "Large blocks", "small_many": "32 at a time", "single": "One event"}
+
+
+def format_sections(figures: Figures) -> dict[str, str]:
+    """Return the Markdown of each generated section, by its name in the pages."""
+    if not figures.dataframes:
+        raise TocsinError("the stored figures are incomplete; continue the run with --resume")
+    setting = figures.setting
+    return {
+        "setting": f"* {setting.hardware}\n* {setting.software}\n* The run took {figures.seconds / 60:.0f} minutes.\n",
+        "library": _library(figures),
+        "loading": _loading(figures),
+        "one-subscriber": _one_subscriber(figures.library[ONE_SUBSCRIBER]),
+        "job": backlog.format_table([figures.jobs[name] for name in JOBS]),
+        "initial-load": _initial_load(figures),
+        "alert-job": format_rounds(figures.alert_rounds),
+        "alert-stage": format_states(figures.alert_states),
+        "dataframes": _dataframes(figures),
+        "headline-library": _headline_library(figures),
+        "headline-job": _headline_job(figures),
+    }
+
+
+def describe_workload(row: Row) -> str:
+    """Return the number and kind of the rules, and the events."""
+    return f"{row.subscriptions:,} {WORKLOADS[row.workload]}"
+
+
+def best_times(peer: Row) -> Samples:
+    """Return a peer's times in its fastest case."""
+    return min(peer.microseconds.values(), key=median)
+
+
+def _table(header: Sequence[str], lines: Sequence[Sequence[str]], labels: int = 1) -> str:
+    return format_table(header, lines, ["---"] * labels + ["--:"] * (len(header) - labels))
+
+
+def _compare(own: Samples, peers: Sequence[Samples], text: str) -> str:
+    return (WITHIN_NOISE if any(overlap(own, peer) for peer in peers) else "") + text
+
+
+def _library(figures: Figures) -> str:
+    lines = []
+    for name in WORKLOADS:
+        own, *peers = figures.library[name]
+        cells = [
+            _compare(times, [peer.microseconds[call] for peer in peers], format_spread(times))
+            for call in CALLS
+            for times in [own.microseconds[call]]
+        ]
+        lines.append([describe_workload(own), PRESENT, *cells, format_rounded(own.matches / own.events)])
+        lines += [
+            ["", peer.contender, *(format_spread(peer.microseconds[call]) for call in CALLS), ""] for peer in peers
+        ]
+    return _table(["Rules and events", "Library", *CALLS.values(), "Matches per event"], lines, labels=2)
+
+
+def _loading(figures: Figures) -> str:
+    lines = []
+    for name in ("webhooks", *LOADED, "ads"):
+        own, *peers = figures.library[name]
+        loads = [peer for peer in peers if peer.load_seconds]
+        lines.append(
+            [
+                describe_workload(own),
+                _compare(own.load_seconds, [peer.load_seconds for peer in loads], format_spread(own.load_seconds)),
+                ", ".join(f"{format_spread(peer.load_seconds)} ({peer.contender})" for peer in loads) or "–",
+                f"{own.index_bytes / own.subscriptions:,.0f}",
+                f"{own.megabytes:,.0f}",
+                _compare(own.thread_speed_up, [[1]], format_spread(own.thread_speed_up)),
+            ]
+        )
+    header = ["Rules and events", "Load, s", "Peer's load, s", "Bytes per rule", "Process, MB", "Two threads, speed-up"]
+    return _table(header, lines)
+
+
+def _one_subscriber(rows: Sequence[Row]) -> str:
+    plain, *others = rows
+    lines = [
+        [
+            row.contender.removeprefix(f"{PRESENT} + "),
+            *(format_ratio(row.microseconds[call], plain.microseconds[call]) for call in CALLS),
+        ]
+        for row in others
+    ]
+    return _table(["Added subscription", *CALLS.values()], lines)
+
+
+def _initial_load(figures: Figures) -> str:
+    loads = figures.loads
+    line = [
+        f"{loads[0].size:,}",
+        format_spread([load.load_seconds for load in loads]),
+        format_spread([load.restart_seconds or 0 for load in loads]),
+        format_spread([load.memory.all / 1e3 for load in loads]),
+        format_median([sum(load.bytes_by_part.values()) for load in loads]),
+    ]
+    return _table(["Subscriptions", "Initial load, s", "Restart, s", "Memory, GB", "Bytes per subscription"], [line], 0)
+
+
+def _dataframes(figures: Figures) -> str:
+    lines = [
+        [label, format_spread([row.first_seconds for row in rows]), format_spread([row.second_seconds for row in rows])]
+        for label, method in (("`tocsin.spark.match`", "tocsin"), ("Spark SQL", "sql, default"))
+        for rows in [[row for row in figures.dataframes if row.method == method]]
+    ]
+    return _table(["Method", "First run, s", "Second run, s"], lines)
+
+
+def _headline_library(figures: Figures) -> str:
+    lines = []
+    for name in ("webhooks", "flights-100k", "detection", "news", "ads"):
+        own, *peers = figures.library[name]
+        best = list(map(best_times, peers))
+        cells = [
+            _compare(times, best, format_median(times))
+            for times in map(own.microseconds.__getitem__, ("many", "single"))
+        ]
+        others = ", ".join(f"{peer.contender} {format_median(best_times(peer))}" for peer in peers)
+        lines.append([describe_workload(own), *cells, others or "–"])
+    return _table(["Rules and events", "Tocsin, large blocks", "Tocsin, one event", "Peers, at their best"], lines)
+
+
+def _headline_job(figures: Figures) -> str:
+    labels = {
+        "top 1": "The job, one notification per event",
+        "top 10, tasks": 'The job, ten per event, `job.commit = "tasks"`',
+        "empty pipeline": "An empty Spark pipeline",
+    }
+    lines = [
+        [label, *map(format_median, (row.events_per_second, row.p50, row.p99))]
+        for name, label in labels.items()
+        for row in [figures.jobs[name]]
+    ]
+    return _table(["Pipeline", "Backlog, events/s", "p50 at 1,000 events/s, ms", "p99, ms"], lines)

@@ -1,0 +1,75 @@
+"""A Spark pipeline that does none of Tocsin's work, to show which part of the job's cost is Spark's.
+
+It has the job's Spark settings, source and batch sizes, and passes every event to a Python worker. The workers return
+the position of every 50th event, which the driver publishes for the latency probe. There are no transactions.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
+import numpy as np
+import pyarrow as pa
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from tocsin.stream.config.settings import load_settings
+from tocsin.stream.driver.job import READY_FILE
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.client_config import spark_options
+from tocsin.stream.queries.batch_size import BatchSize
+from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, QueryPlan
+from tocsin.stream.queries.running_queries import start_query
+from tocsin.stream.spark.session import spark_session
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame
+
+SAMPLE_EVERY = 50
+
+
+def pipeline_command(settings_file: Path) -> list[str]:
+    """Return the command that runs the pipeline, given that the checkout is on ``PYTHONPATH``."""
+    return [sys.executable, "-P", "-c", f"from {__name__} import main; main()", str(settings_file)]
+
+
+def main() -> None:
+    """Run until the process is killed."""
+    settings = load_settings(Path(sys.argv[1]))
+    job, topics, size = settings.job, settings.topics, BatchSize()
+    producer = Producer(clients.producer(settings) | {"linger.ms": 0})
+    group = Consumer(clients.group_reader(settings, f"{job.name}-events"))
+
+    def handle(frame: DataFrame, _: int) -> None:
+        began, ends = time.monotonic(), dict[int, int]()
+        rows = frame.mapInArrow(sample_positions, "partition int, offset long, millis long").toArrow().to_pylist()
+        for row in rows:
+            ends[row["partition"]] = row["offset"] + 1
+            if row["offset"] % SAMPLE_EVERY == 0:
+                event = row | {"time": datetime.fromtimestamp(row["millis"] / 1e3, UTC)}
+                producer.produce(topics.notifications, msgspec.json.encode({"rank": 1, "event": event}))
+        producer.flush()
+        if ends:
+            group.commit(offsets=[TopicPartition(topics.events, *end) for end in ends.items()], asynchronous=False)
+        size.observe(SAMPLE_EVERY * len(rows), time.monotonic() - began)
+
+    checkpoint = Path(job.checkpoint_dir)
+    plan = QueryPlan(topics.events, topics.partitions, {}, size.limit, checkpoint, handle, EVENTS_PAUSE_MS)
+    query = start_query(spark_session(settings), plan, spark_options(settings), handle)
+    size.attach(query)
+    Path(os.environ[READY_FILE]).touch()
+    query.awaitTermination()
+
+
+def sample_positions(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    """Yield the positions of the sampled events, and of each batch's last one, which gives the offset to commit."""
+    for batch in batches:
+        wanted = batch["offset"].to_numpy() % SAMPLE_EVERY == 0
+        wanted[-1:] = np.True_
+        yield batch.select(["partition", "offset", "millis"]).filter(wanted)

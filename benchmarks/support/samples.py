@@ -1,0 +1,50 @@
+"""Summarises the repetitions of a measurement, and tells a difference from noise."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from statistics import median
+
+Samples = list[float]
+
+WITHIN_NOISE = "≈"
+
+
+def bounds(samples: Sequence[float]) -> tuple[float, float]:
+    """Return the lowest and highest value. From five values on, the two extremes are left out first."""
+    ordered = sorted(samples)
+    return (ordered[1], ordered[-2]) if len(ordered) >= 5 else (ordered[0], ordered[-1])
+
+
+def overlap(one: Sequence[float], other: Sequence[float]) -> bool:
+    """Return whether the two measurements differ by no more than their noise."""
+    (low, high), (other_low, other_high) = bounds(one), bounds(other)
+    return low <= other_high and other_low <= high
+
+
+def format_rounded(value: float) -> str:
+    """Return two significant digits below 100 and three from there on, without an exponent."""
+    if value <= 0:
+        return "0"
+    decimals = (2 if value >= 99.5 else 1) - math.floor(math.log10(float(f"{value:.2g}" if value < 99.5 else value)))
+    return f"{round(value, decimals):,.{max(decimals, 0)}f}"
+
+
+def format_median(samples: Sequence[float]) -> str:
+    """Return the median."""
+    return format_rounded(median(samples))
+
+
+def format_spread(samples: Sequence[float]) -> str:
+    """Return the median and half the distance between the `bounds`, or a dash if nothing was measured."""
+    if not samples:
+        return "–"
+    low, high = bounds(samples)
+    return f"{format_median(samples)} ±{50 * (high - low) / (median(samples) or 1):.0f}%"
+
+
+def format_ratio(one: Sequence[float], other: Sequence[float]) -> str:
+    """Return the ratio of the medians, marked if it is within the noise."""
+    ratio = median(one) / median(other)
+    return (WITHIN_NOISE if overlap(one, other) else "") + (f"{ratio:.2f}" if ratio < 2 else format_rounded(ratio))
