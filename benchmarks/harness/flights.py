@@ -69,19 +69,12 @@ class RunningJob:
     def time_updates(self, count: int) -> list[float]:
         """Publish subscriptions, each followed by an event that it matches; return the latencies in milliseconds."""
         with closing(LatencyProbe(self.broker.bootstrap_servers, self.job.settings.topics.notifications)) as probe:
-            while probe.await_next(0, 2) is None:  # until the probe has its partitions
-                self.job.subscribe({"update": b'{"filter": "update = -1"}'})
-                self.load.one(b'{"update": -1}')
-                self.job.await_lag(0)
-            time.sleep(1)
-            began = time.time()
             for number in range(count):
-                known = len(probe.arrivals)
                 self.job.subscribe({f"update-{number}": b'{"filter": "update = %d"}' % number})
                 self.load.one(b'{"update": %d}' % number)
-                if probe.await_next(known, 60) is None:
+                if probe.await_next(number, 60) is None:
                     raise TimeoutError("the event after a new subscription gave no notification within 60 s")
-            return list(map(float, probe.latencies(began, time.time())))
+            return list(map(float, probe.latencies(0, time.time())))
 
     def _members(self) -> list[psutil.Process]:
         driver = psutil.Process(self.job.pid)

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 import numpy as np
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tocsin.stream.kafka import clients
 
@@ -67,7 +67,10 @@ class LatencyProbe:
         self._stop = threading.Event()
         self.notifications = 0
         self._consumer = consumer(bootstrap)
-        self._consumer.subscribe([topic])
+        # Joining a group would take seconds, during which the first notifications would be missed.
+        numbers = self._consumer.list_topics(topic, 30).topics[topic].partitions
+        ends = {number: self._consumer.get_watermark_offsets(TopicPartition(topic, number), 30)[1] for number in numbers}
+        self._consumer.assign([TopicPartition(topic, *end) for end in ends.items()])
         self._thread = threading.Thread(target=self._read, daemon=True)
         self._thread.start()
 
