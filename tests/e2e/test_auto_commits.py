@@ -38,10 +38,10 @@ def test_kills_of_the_tasks_and_of_the_driver_lose_and_repeat_nothing(broker, sp
         publish_large(1)
         exchange.await_crash()
         exchange.publish(5)
-        job.move_to(spark)
         exchange.crash_at("events.offsets-sent")  # inside the driver's own transaction
 
         publish_large()
+        job.move_to(spark)
         job.start()
         exchange.check()
     assert client.letters == []

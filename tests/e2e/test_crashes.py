@@ -61,12 +61,13 @@ def test_a_killed_merge_process_is_restarted(exchange: Exchange) -> None:
     exchange.check()
 
 
-def test_a_driver_that_is_killed_in_a_transaction_delivers_everything_once(exchange: Exchange) -> None:
-    """The JVM and the workers must exit by themselves. test_protocol.py has more failpoints, and repeated kills."""
-    exchange.job.arm("events.offsets-sent", signal.SIGKILL)
+def test_a_driver_that_is_killed_again_while_it_recovers_delivers_everything_once(exchange: Exchange) -> None:
+    """The JVM and the workers must exit by themselves each time. test_protocol.py visits more failpoints."""
+    exchange.job.arm("subscriptions.published", signal.SIGKILL)
     exchange.subscribe(added=f"a = 1 and n >= {len(exchange.published)}")
-    exchange.publish(150)  # two micro-batches
     exchange.await_crash()
+    exchange.publish(150)  # two micro-batches
+    exchange.crash_at("events.offsets-sent")
     exchange.job.start()
     exchange.check()
 

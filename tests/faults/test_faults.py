@@ -25,13 +25,13 @@ def test_a_committing_driver_survives_faults_of_the_workers_the_broker_and_the_d
 
 
 def test_committing_tasks_survive_faults_of_their_attempts(tmp_path):
-    assert_survives({"task asleep", *ATTEMPT_FAULTS}, tmp_path, "tasks")
+    assert_survives({*TASK_FAULTS, *ATTEMPT_FAULTS}, tmp_path, "tasks")
 
 
 @pytest.mark.exhaustive
-def test_committing_tasks_survive_kills_and_a_takeover(tmp_path):
-    """Without load, test_auto_commits.py kills tasks, and tests/stream/commit/test_task_commits.py fences them."""
-    assert_survives({*TASK_FAULTS, "connections reset", "driver asleep"}, tmp_path, "tasks")
+def test_committing_tasks_survive_resets_and_a_takeover(tmp_path):
+    """Without load, tests/stream/commit/test_task_commits.py fences tasks."""
+    assert_survives({"connections reset", "driver asleep"}, tmp_path, "tasks")
 
 
 @pytest.mark.exhaustive

@@ -115,7 +115,9 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
     job = job_with(f"job.commit={commit}", f"job.shards={shards}", "job.max_matches_at_once=40", "job.top=1")
     job.given += ["job.spool_bytes=100000"] * (commit == "auto" and shards == 1)  # so that both ways commit
     rng, oracle, wanted, minute = random.Random(f"{commit}{shards}"), AlertOracle(), [], 0
-    job.subscribe({"plain": {"filter": "x = 0"}})
+    # Only events that concern a policy are merged by time. With this one, the oracle below merges the same events.
+    every_event = {"filter": "not nothing exists", "alert": {"cooldown": "1h"}}
+    oracle.put(job.subscribe({"plain": {"filter": "x = 0"}, "every": every_event})["every"])
     job.start()
     for place in [None, *places]:
         edits = {f"s{rng.randrange(20)}": None for _ in range(2)}
