@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import argparse
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from statistics import median
 from typing import NamedTuple
 
@@ -23,7 +23,7 @@ from benchmarks.harness.flights import flights, running_job
 from benchmarks.support import command, tables
 from benchmarks.support.releases import BASELINE, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
-from benchmarks.support.samples import Samples, format_median, format_spread
+from benchmarks.support.samples import Samples, format_median, format_spread, mark_noise
 from tocsin.stream.demo.workload import Workload
 
 RATE = 1_000
@@ -104,6 +104,15 @@ def measure_job(workload: Workload, contender: str, top: int, effort: Effort, co
     return Row(contender, top, [effort.events / one.seconds for one in drains], cpu, p50, p99, updates, memory)
 
 
+def compare_rows(rows: Sequence[Row], show: Callable[[Samples], str]) -> list[list[str]]:
+    """Return each row's throughput, p50 and p99, marked where they are within the noise of another row."""
+    figures = [(row.events_per_second, row.p50, row.p99) for row in rows]
+    return [
+        [mark_noise(own, (other[n] for other in figures if other is not row), show(own)) for n, own in enumerate(row)]
+        for row in figures
+    ]
+
+
 def format_table(rows: Sequence[Row]) -> str:
     """Return the figures as a Markdown table."""
     kinds = " / ".join(rows[0].cpu_microseconds)
@@ -119,12 +128,12 @@ def format_table(rows: Sequence[Row]) -> str:
     lines = [
         [
             "Empty Spark pipeline" if row.contender == EMPTY else f"Top {row.top}, `{row.contender}`",
-            *map(format_spread, (row.events_per_second, row.p50, row.p99)),
+            *cells,
             format_median(row.update_milliseconds) if row.update_milliseconds else "–",
             " / ".join(f"{median(samples):.0f}" for samples in row.cpu_microseconds.values()),
             f"{row.worker_megabytes:,.0f}",
         ]
-        for row in rows
+        for row, cells in zip(rows, compare_rows(rows, format_spread), strict=True)
     ]
     return tables.format_table(header, lines, ["---", *["--:"] * (len(header) - 1)])
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import signal
+import statistics
 import tempfile
 import time
 from collections.abc import Iterator
@@ -11,7 +12,6 @@ from contextlib import closing
 from pathlib import Path
 
 import msgspec
-import numpy as np
 import psutil
 from rich.console import Console
 
@@ -25,6 +25,7 @@ MATCHES = 10
 """The matches of each event, and those of each alert key, of which the cooldown lets the first one through."""
 
 RATE = 1_000
+DRAIN_SECONDS = 600
 POLICY = {"per": ["k"], "cooldown": "1h"}
 
 
@@ -43,10 +44,10 @@ def measure_job(subscriptions: int, backlog: int, seconds: int, rounds: int, con
         job = BenchJob(broker.bootstrap_servers, Path(folder), "job.top=0", patience=loading_seconds(subscriptions))
 
         def generator(events: int) -> closing[LoadGenerator]:
-            """Return events in which each of some new (group, key) pairs occurs `MATCHES` times."""
+            """Return events in which new (group, key) pairs occur `MATCHES` times on average."""
             pairs = [b'{"g":%d,"k":"host-%d"}' % (n % groups, next(keys)) for n in range(events // MATCHES)]
-            blocks = (pairs[start : start + 100] * MATCHES for start in range(0, len(pairs), 100))
-            bodies = list(itertools.chain.from_iterable(blocks))
+            # Every tenth event has a new pair, and the others repeat earlier ones.
+            bodies = [pairs[max(new - 10 * repeat, 0)] for new in range(len(pairs)) for repeat in range(MATCHES)]
             return closing(LoadGenerator(broker.bootstrap_servers, job.settings.topics.events, bodies))
 
         with job, clients.BrokerMetadata(job.settings) as ends:
@@ -63,7 +64,8 @@ def measure_job(subscriptions: int, backlog: int, seconds: int, rounds: int, con
                     ) as probe:
                         interval = load.steady(RATE, seconds)
                         job.await_lag(0)
-                p50 = float(np.median(probe.latencies(interval[0] + seconds / 3, interval[1])))
+                        time.sleep(2)  # alerts commit after the events
+                p50 = statistics.median(probe.latencies(interval[0] + seconds / 3, interval[1]).tolist())
                 with generator(backlog) as load:
                     drained = _drain(job, ends, load, backlog, backlog * (1 if has_policies else MATCHES))
                 if number > 1:
@@ -82,6 +84,7 @@ def _drain(job: BenchJob, ends: clients.BrokerMetadata, load: LoadGenerator, eve
     started = time.monotonic()
     job.await_lag(0)
     while sum(ends.of(topic).values()) < goal:
-        job.await_lag(0)  # raises if the job has exited
+        if time.monotonic() - started > DRAIN_SECONDS:
+            raise TimeoutError(f"the job has not written the backlog's notifications within {DRAIN_SECONDS} s")
         time.sleep(0.02)
     return time.monotonic() - started

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import multiprocessing
 import random
 import tempfile
 import threading
 import time
 from collections.abc import Iterable
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -43,6 +45,12 @@ class StateRow(msgspec.Struct, frozen=True):
 
 def measure_state(keys: int) -> StateRow:
     """Fill a state with cooldowns, match random ones of its keys again, and recover it from a broker."""
+    # A process that has freed memory would reuse it, which hides the state's size.
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        return pool.submit(_measure_state, keys).result()
+
+
+def _measure_state(keys: int) -> StateRow:
     state, pairs, rng = AlertState(10**11), keys // MATCHES, random.Random(SEED)
     state.update([Definition(b"s%d" % n, b'{"per":["k"],"cooldown":"1h"}') for n in range(SUBSCRIPTIONS)])
     state.process(_events([0]))  # loads the kernel

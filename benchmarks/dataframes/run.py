@@ -1,12 +1,13 @@
 """Compares tocsin.spark.match with one Spark SQL predicate per subscription.
 
-Both methods get the same flights as cached, typed columns and the same generated subscriptions (seed 1), in a session
+Both methods get the same flights as cached, typed columns and the same generated subscriptions, in a session
 with one core and otherwise Spark's defaults. Both return each event's matching ids to the driver, and must agree. Only
 Tocsin also scores and ranks the matches.
 
 A query runs twice. The first run includes planning and code generation, or parsing and indexing; the second reuses the
 plan. Times are the CPU time of the driver, the JVM and the workers together. A round with few subscriptions comes first
-and is not stored: it warms up the JVM and starts the Python worker.
+and is not stored: it warms up the JVM and starts the Python worker. Each round has its own seed, because Spark
+caches generated code.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ def measure_sizes(sizes: Sequence[int], event_count: int, modes: Sequence[str]) 
     try:
         events = cached_frame(spark, flights)
         for round_, count in enumerate((WARM_UP_SUBSCRIPTIONS, *sizes)):
-            expressions = {id_: body["expression"] for id_, body in generated_subscriptions(flights, count, 1)}
+            expressions = {id_: body["expression"] for id_, body in generated_subscriptions(flights, count, round_)}
             measured = compare(events, expressions, modes)
             yield from measured if round_ else ()
     finally:

@@ -20,6 +20,7 @@ from benchmarks.dataframes.run import Row as FrameRow
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import RESULTS
 from benchmarks.support.timing import processor
+from benchmarks.throughput.contenders import peer_java
 from benchmarks.throughput.report import Row as LibraryRow
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.jvm.java import java_executable
@@ -63,16 +64,17 @@ def describe_setting(scale: float) -> Setting:
     model = re.search(r"^model name\s*: (.+)$", cpu_info.read_text() if cpu_info.exists() else "", re.MULTILINE)
     name = model[1] if model else platform.machine()
     memory = psutil.virtual_memory().total / 2**30
-    java = subprocess.run([java_executable(), "--version"], capture_output=True, text=True, check=True).stdout.split()[
-        1
-    ]
+    java, peers = (
+        subprocess.check_output([one, "--version"], text=True).split()[1]
+        for one in (str(java_executable()), peer_java())
+    )
     digest = hashlib.sha256()
     for file in sorted(file for top in ("schemas", "index", "stream") for file in (ROOT / top).rglob("*.py")):
         digest.update(file.read_bytes())
     return Setting(
         hardware=f"{psutil.cpu_count()} cores, {name} ({processor()}), {memory:.0f} GiB of memory",
         software=f"Tocsin {version('tocsin')}, Python {platform.python_version()}, Numba {version('numba')}, "
-        f"Spark {version('pyspark')}, Java {java}",
+        f"Spark {version('pyspark')}, Java {java}; Java {peers} for the peers",
         sources=digest.hexdigest()[:16],
         scale=scale,
     )

@@ -9,13 +9,12 @@ from benchmarks import backlog
 from benchmarks.alerts.run import format_rounds, format_states
 from benchmarks.figures.results import Figures
 from benchmarks.support.samples import (
-    WITHIN_NOISE,
     Samples,
     format_median,
     format_ratio,
     format_rounded,
     format_spread,
-    overlap,
+    mark_noise,
 )
 from benchmarks.support.tables import format_table
 from benchmarks.throughput.report import PRESENT, Row
@@ -36,7 +35,7 @@ WORKLOADS = {
 """The rules and events of each published workload of `benchmarks.throughput`."""
 
 ONE_SUBSCRIBER = "one-subscriber"
-LOADED = ("flights-100k", "detection", "news")
+LOADED = ("webhooks", "flights-100k", "detection", "news")
 """The workloads whose time to load is published."""
 
 JOBS = {
@@ -83,16 +82,12 @@ def _table(header: Sequence[str], lines: Sequence[Sequence[str]], labels: int = 
     return format_table(header, lines, ["---"] * labels + ["--:"] * (len(header) - labels))
 
 
-def _compare(own: Samples, peers: Sequence[Samples], text: str) -> str:
-    return (WITHIN_NOISE if any(overlap(own, peer) for peer in peers) else "") + text
-
-
 def _library(figures: Figures) -> str:
     lines = []
     for name in WORKLOADS:
         own, *peers = figures.library[name]
         cells = [
-            _compare(times, [peer.microseconds[call] for peer in peers], format_spread(times))
+            mark_noise(times, [peer.microseconds[call] for peer in peers], format_spread(times))
             for call in CALLS
             for times in [own.microseconds[call]]
         ]
@@ -105,17 +100,17 @@ def _library(figures: Figures) -> str:
 
 def _loading(figures: Figures) -> str:
     lines = []
-    for name in ("webhooks", *LOADED, "ads"):
+    for name in (*LOADED, "ads"):
         own, *peers = figures.library[name]
         loads = [peer for peer in peers if peer.load_seconds]
         lines.append(
             [
                 describe_workload(own),
-                _compare(own.load_seconds, [peer.load_seconds for peer in loads], format_spread(own.load_seconds)),
+                mark_noise(own.load_seconds, [peer.load_seconds for peer in loads], format_spread(own.load_seconds)),
                 ", ".join(f"{format_spread(peer.load_seconds)} ({peer.contender})" for peer in loads) or "–",
                 f"{own.index_bytes / own.subscriptions:,.0f}",
                 f"{own.megabytes:,.0f}",
-                _compare(own.thread_speed_up, [[1]], format_spread(own.thread_speed_up)),
+                mark_noise(own.thread_speed_up, [[1]], format_spread(own.thread_speed_up)),
             ]
         )
     header = ["Rules and events", "Load, s", "Peer's load, s", "Bytes per rule", "Process, MB", "Two threads, speed-up"]
@@ -161,7 +156,7 @@ def _headline_library(figures: Figures) -> str:
         own, *peers = figures.library[name]
         best = list(map(best_times, peers))
         cells = [
-            _compare(times, best, format_median(times))
+            mark_noise(times, best, format_median(times))
             for times in map(own.microseconds.__getitem__, ("many", "single"))
         ]
         others = ", ".join(f"{peer.contender} {format_median(best_times(peer))}" for peer in peers)
@@ -175,9 +170,8 @@ def _headline_job(figures: Figures) -> str:
         "top 10, tasks": 'The job, ten per event, `job.commit = "tasks"`',
         "empty pipeline": "An empty Spark pipeline",
     }
+    rows = [figures.jobs[name] for name in labels]
     lines = [
-        [label, *map(format_median, (row.events_per_second, row.p50, row.p99))]
-        for name, label in labels.items()
-        for row in [figures.jobs[name]]
+        [label, *cells] for label, cells in zip(labels.values(), backlog.compare_rows(rows, format_median), strict=True)
     ]
     return _table(["Pipeline", "Backlog, events/s", "p50 at 1,000 events/s, ms", "p99, ms"], lines)

@@ -69,7 +69,9 @@ class LatencyProbe:
         self._consumer = consumer(bootstrap)
         # Joining a group would take seconds, during which the first notifications would be missed.
         numbers = self._consumer.list_topics(topic, 30).topics[topic].partitions
-        ends = {number: self._consumer.get_watermark_offsets(TopicPartition(topic, number), 30)[1] for number in numbers}
+        ends = {
+            number: self._consumer.get_watermark_offsets(TopicPartition(topic, number), 30)[1] for number in numbers
+        }
         self._consumer.assign([TopicPartition(topic, *end) for end in ends.items()])
         self._thread = threading.Thread(target=self._read, daemon=True)
         self._thread.start()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from statistics import median
 
 Samples = list[float]
@@ -21,6 +21,11 @@ def overlap(one: Sequence[float], other: Sequence[float]) -> bool:
     """Return whether the two measurements differ by no more than their noise."""
     (low, high), (other_low, other_high) = bounds(one), bounds(other)
     return low <= other_high and other_low <= high
+
+
+def mark_noise(own: Sequence[float], others: Iterable[Sequence[float]], text: str) -> str:
+    """Return the text of a measurement, marked if it is within the noise of one of the others."""
+    return (WITHIN_NOISE if any(overlap(own, other) for other in others) else "") + text
 
 
 def format_rounded(value: float) -> str:
@@ -47,4 +52,4 @@ def format_spread(samples: Sequence[float]) -> str:
 def format_ratio(one: Sequence[float], other: Sequence[float]) -> str:
     """Return the ratio of the medians, marked if it is within the noise."""
     ratio = median(one) / median(other)
-    return (WITHIN_NOISE if overlap(one, other) else "") + (f"{ratio:.2f}" if ratio < 2 else format_rounded(ratio))
+    return mark_noise(one, [other], f"{ratio:.2f}" if ratio < 2 else format_rounded(ratio))

@@ -101,7 +101,9 @@ def start_tocsin(
     script = [sys.executable, "-P", "-W", "ignore::DeprecationWarning", str(HERE / "tocsin_contender.py")]
     arguments = [str(folder), str(folder / f"index-{name}"), msgspec.json.encode(extra).decode()]
     # Building has its own process, so that it does not count towards the contender's memory.
-    if subprocess.run([*script, "build", *arguments], env=environment, check=False).returncode:
+    if subprocess.run(
+        [*script, "build", *arguments], env=environment, stdout=subprocess.DEVNULL, check=False
+    ).returncode:
         raise TocsinError(f"{name} could not index the workload; its error is above")
     return _running(name, [*script, "serve", *arguments], environment)
 
@@ -122,10 +124,16 @@ def _rust_command(name: Peer) -> list[str]:
     return [str(target / "release" / "peer-contender")]
 
 
-def _java_command(name: Peer) -> list[str]:
+def peer_java() -> str:
+    """Return the Java that runs the peers."""
     java = str(Path(os.environ[JDK_VARIABLE], "bin", "java") if JDK_VARIABLE in os.environ else java_executable())
     if shutil.which(java) is None:
         raise TocsinError(f"{java} does not exist; point {JDK_VARIABLE} at a JDK")
+    return java
+
+
+def _java_command(name: Peer) -> list[str]:
+    java = peer_java()
     modules = subprocess.run([java, "--list-modules"], capture_output=True, text=True, check=False).stdout
     compiler = re.search(r"jdk\.compiler@(\d+)", modules)
     if compiler is None or int(compiler[1]) < 21:

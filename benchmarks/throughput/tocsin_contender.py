@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import hashlib
 import json
+import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -31,11 +31,11 @@ def build(folder: Path, extra: object, index: str) -> int:
     """Index the workload in one segment, as version 1, and return the CPU nanoseconds. An id is a line number."""
     if not HAS_API:
         return _build_without_api(folder, index)
-    bodies = [*map(json.loads, (folder / "subscriptions").read_bytes().splitlines()), *filter(None, [extra])]
+    lines = (folder / "subscriptions").read_bytes().splitlines() + [json.dumps(extra).encode()] * (extra is not None)
     import_module("tocsin.index.jit.compilation").await_kernels("block")  # never measure the oracle
-    for some in (bodies[:100], bodies):  # the first round loads the kernels
+    for some in (lines[:100], lines):  # the first round loads the kernels
         loaded, started = import_module("tocsin").Matcher(), time.thread_time_ns()
-        loaded.add_many((f"{number:07}", body) for number, body in enumerate(some))
+        loaded.add_many((f"{number:07}", json.loads(line)) for number, line in enumerate(some))
         loaded.match({})
     nanoseconds = time.thread_time_ns() - started
     loaded.save(index)
@@ -138,7 +138,14 @@ def _library_calls(index: str) -> tuple[Callable[[bytes], object], Callable[[lis
     return lambda value: match_many([value]), match_many
 
 
-def serve(worker: Worker, load: Callable[[str], int]) -> None:
+def _time_load() -> int:
+    """Build the index again in a new process, whose caches of parsed predicates are empty."""
+    with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as folder:
+        script = [sys.executable, "-P", "-W", "ignore::DeprecationWarning", __file__]
+        return int(subprocess.check_output([*script, "build", sys.argv[2], f"{folder}/index", sys.argv[4]]))
+
+
+def serve(worker: Worker) -> None:
     """Answer the commands on standard input."""
     for line in sys.stdin:
         command, *numbers = line.split()
@@ -146,8 +153,7 @@ def serve(worker: Worker, load: Callable[[str], int]) -> None:
         if command == "answers":
             reply = worker.answers()
         elif command == "load":
-            with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as folder:
-                reply = load(f"{folder}/index")
+            reply = _time_load()
         elif command == "threads":
             reply = worker.thread_speed_up(*map(int, numbers))
         else:
@@ -158,8 +164,7 @@ def serve(worker: Worker, load: Callable[[str], int]) -> None:
 
 
 if __name__ == "__main__":
-    build_index = partial(build, Path(sys.argv[2]), json.loads(sys.argv[4]))
     if sys.argv[1] == "build":
-        build_index(sys.argv[3])
+        print(build(Path(sys.argv[2]), json.loads(sys.argv[4]), sys.argv[3]))
     else:
-        serve(Worker(Path(sys.argv[2]), sys.argv[3]), build_index)
+        serve(Worker(Path(sys.argv[2]), sys.argv[3]))
