@@ -32,8 +32,8 @@ def format_rounded(value: float) -> str:
     """Return two significant digits below 100 and three from there on, without an exponent."""
     if value <= 0:
         return "0"
-    decimals = (2 if value >= 99.5 else 1) - math.floor(math.log10(float(f"{value:.2g}" if value < 99.5 else value)))
-    return f"{round(value, decimals):,.{max(decimals, 0)}f}"
+    rounded = float(f"{value:.{2 if value < 100 else 3}g}")
+    return f"{rounded:,.{max(1 - math.floor(math.log10(rounded)), 0)}f}"
 
 
 def format_median(samples: Sequence[float]) -> str:
