@@ -135,7 +135,7 @@ def format_table(rows: Sequence[Row]) -> str:
         ]
         for row, cells in zip(rows, compare_rows(rows, format_spread), strict=True)
     ]
-    return tables.format_table(header, lines, ["---", *["--:"] * (len(header) - 1)])
+    return tables.format_figures(header, lines)
 
 
 def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:

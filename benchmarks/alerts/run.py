@@ -22,7 +22,7 @@ from benchmarks.alerts.state import StateRow, measure_state
 from benchmarks.support import command
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import format_ratio, format_spread
-from benchmarks.support.tables import format_table
+from benchmarks.support.tables import format_figures
 
 
 class AlertResults(msgspec.Struct, frozen=True):
@@ -61,7 +61,7 @@ def format_rounds(rounds: Sequence[JobRound]) -> str:
         "p50 latency, ms": [[one.p50 for one in some] for some in (plain, alerts)],
     }
     lines = [[name, *map(format_spread, pair), format_ratio(pair[1], pair[0])] for name, pair in figures.items()]
-    return format_table(["Job", "Without policies", "All with a cooldown", "Ratio"], lines, ["---", *["--:"] * 3])
+    return format_figures(["Job", "Without policies", "All with a cooldown", "Ratio"], lines)
 
 
 def format_states(states: Sequence[StateRow]) -> str:
@@ -70,4 +70,4 @@ def format_states(states: Sequence[StateRow]) -> str:
         [f"{keys:,}", format_spread(microseconds), f"{size:.0f}", format_spread(restart)]
         for keys, microseconds, size, restart in map(msgspec.structs.astuple, states)
     ]
-    return format_table(["Keys", "CPU per match, µs", "Bytes per key", "Restart, s"], lines, ["--:"] * 4)
+    return format_figures(["Keys", "CPU per match, µs", "Bytes per key", "Restart, s"], lines, labels=0)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from statistics import median
 
 from benchmarks import backlog
@@ -16,7 +16,7 @@ from benchmarks.support.samples import (
     format_spread,
     mark_noise,
 )
-from benchmarks.support.tables import format_table
+from benchmarks.support.tables import format_figures
 from benchmarks.throughput.report import PRESENT, Row
 from tocsin.schemas.errors import TocsinError
 
@@ -78,24 +78,20 @@ def best_times(peer: Row) -> Samples:
     return min(peer.microseconds.values(), key=median)
 
 
-def _table(header: Sequence[str], lines: Sequence[Sequence[str]], labels: int = 1) -> str:
-    return format_table(header, lines, ["---"] * labels + ["--:"] * (len(header) - labels))
+def _cell(own: Samples, peers: Iterable[Samples], show: Callable[[Samples], str] = format_spread) -> str:
+    return mark_noise(own, peers, show(own))
 
 
 def _library(figures: Figures) -> str:
     lines = []
     for name in WORKLOADS:
         own, *peers = figures.library[name]
-        cells = [
-            mark_noise(times, [peer.microseconds[call] for peer in peers], format_spread(times))
-            for call in CALLS
-            for times in [own.microseconds[call]]
-        ]
+        cells = [_cell(own.microseconds[call], [peer.microseconds[call] for peer in peers]) for call in CALLS]
         lines.append([describe_workload(own), PRESENT, *cells, format_rounded(own.matches / own.events)])
         lines += [
             ["", peer.contender, *(format_spread(peer.microseconds[call]) for call in CALLS), ""] for peer in peers
         ]
-    return _table(["Rules and events", "Library", *CALLS.values(), "Matches per event"], lines, labels=2)
+    return format_figures(["Rules and events", "Library", *CALLS.values(), "Matches per event"], lines, labels=2)
 
 
 def _loading(figures: Figures) -> str:
@@ -106,15 +102,15 @@ def _loading(figures: Figures) -> str:
         lines.append(
             [
                 describe_workload(own),
-                mark_noise(own.load_seconds, [peer.load_seconds for peer in loads], format_spread(own.load_seconds)),
+                _cell(own.load_seconds, [peer.load_seconds for peer in loads]),
                 ", ".join(f"{format_spread(peer.load_seconds)} ({peer.contender})" for peer in loads) or "–",
                 f"{own.index_bytes / own.subscriptions:,.0f}",
                 f"{own.megabytes:,.0f}",
-                mark_noise(own.thread_speed_up, [[1]], format_spread(own.thread_speed_up)),
+                _cell(own.thread_speed_up, [[1.0]]),
             ]
         )
     header = ["Rules and events", "Load, s", "Peer's load, s", "Bytes per rule", "Process, MB", "Two threads, speed-up"]
-    return _table(header, lines)
+    return format_figures(header, lines)
 
 
 def _one_subscriber(rows: Sequence[Row]) -> str:
@@ -126,7 +122,7 @@ def _one_subscriber(rows: Sequence[Row]) -> str:
         ]
         for row in others
     ]
-    return _table(["Added subscription", *CALLS.values()], lines)
+    return format_figures(["Added subscription", *CALLS.values()], lines)
 
 
 def _initial_load(figures: Figures) -> str:
@@ -138,16 +134,18 @@ def _initial_load(figures: Figures) -> str:
         format_spread([load.memory.all / 1e3 for load in loads]),
         format_median([sum(load.bytes_by_part.values()) for load in loads]),
     ]
-    return _table(["Subscriptions", "Initial load, s", "Restart, s", "Memory, GB", "Bytes per subscription"], [line], 0)
+    return format_figures(
+        ["Subscriptions", "Initial load, s", "Restart, s", "Memory, GB", "Bytes per subscription"], [line], labels=0
+    )
 
 
 def _dataframes(figures: Figures) -> str:
-    lines = [
-        [label, format_spread([row.first_seconds for row in rows]), format_spread([row.second_seconds for row in rows])]
-        for label, method in (("`tocsin.spark.match`", "tocsin"), ("Spark SQL", "sql, default"))
-        for rows in [[row for row in figures.dataframes if row.method == method]]
-    ]
-    return _table(["Method", "First run, s", "Second run, s"], lines)
+    lines = []
+    for label, method in (("`tocsin.spark.match`", "tocsin"), ("Spark SQL", "sql, default")):
+        rows = [row for row in figures.dataframes if row.method == method]
+        first, second = [row.first_seconds for row in rows], [row.second_seconds for row in rows]
+        lines.append([label, format_spread(first), format_spread(second)])
+    return format_figures(["Method", "First run, s", "Second run, s"], lines)
 
 
 def _headline_library(figures: Figures) -> str:
@@ -155,13 +153,12 @@ def _headline_library(figures: Figures) -> str:
     for name in ("webhooks", "flights-100k", "detection", "news", "ads"):
         own, *peers = figures.library[name]
         best = list(map(best_times, peers))
-        cells = [
-            mark_noise(times, best, format_median(times))
-            for times in map(own.microseconds.__getitem__, ("many", "single"))
-        ]
+        cells = [_cell(own.microseconds[call], best, format_median) for call in ("many", "single")]
         others = ", ".join(f"{peer.contender} {format_median(best_times(peer))}" for peer in peers)
         lines.append([describe_workload(own), *cells, others or "–"])
-    return _table(["Rules and events", "Tocsin, large blocks", "Tocsin, one event", "Peers, at their best"], lines)
+    return format_figures(
+        ["Rules and events", "Tocsin, large blocks", "Tocsin, one event", "Peers, at their best"], lines
+    )
 
 
 def _headline_job(figures: Figures) -> str:
@@ -174,4 +171,4 @@ def _headline_job(figures: Figures) -> str:
     lines = [
         [label, *cells] for label, cells in zip(labels.values(), backlog.compare_rows(rows, format_median), strict=True)
     ]
-    return _table(["Pipeline", "Backlog, events/s", "p50 at 1,000 events/s, ms", "p99, ms"], lines)
+    return format_figures(["Pipeline", "Backlog, events/s", "p50 at 1,000 events/s, ms", "p99, ms"], lines)

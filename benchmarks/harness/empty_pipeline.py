@@ -19,6 +19,7 @@ import numpy as np
 import pyarrow as pa
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from tocsin.stream.config.query_names import EVENTS, group_of
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.driver.job import READY_FILE
 from tocsin.stream.kafka import clients
@@ -44,7 +45,7 @@ def main() -> None:
     settings = load_settings(Path(sys.argv[1]))
     job, topics, size = settings.job, settings.topics, BatchSize()
     producer = Producer(clients.producer(settings) | {"linger.ms": 0})
-    group = Consumer(clients.group_reader(settings, f"{job.name}-events"))
+    group = Consumer(clients.group_reader(settings, group_of(settings, EVENTS)))
 
     def handle(frame: DataFrame, _: int) -> None:
         began, ends = time.monotonic(), dict[int, int]()

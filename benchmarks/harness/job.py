@@ -13,6 +13,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from benchmarks.harness.empty_pipeline import pipeline_command
 from benchmarks.support.releases import ROOT, job_command
 from tocsin.stream.commit.trace import VARIABLE
+from tocsin.stream.config.query_names import EVENTS, group_of
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.driver.job_process import JobProcess
 from tocsin.stream.kafka import clients
@@ -74,7 +75,7 @@ class BenchJob:
         ]
         self.settings = load_settings(None, overrides)
         ensure_topics(self.settings)
-        self._group = Consumer(clients.group_reader(self.settings, f"{self.settings.job.name}-events"))
+        self._group = Consumer(clients.group_reader(self.settings, group_of(self.settings, EVENTS)))
         # Not in the repository, because a release's workers import from their working directory.
         self._process = JobProcess(self.settings, folder, working_folder=folder)
         if release is not None:
