@@ -8,21 +8,19 @@ import time
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from tests.e2e.harness import set_topic_config
 from tests.support.alert_workload import MINUTE, as_oracle_key, random_event, random_filter, random_policy
-from tests.support.stream.alerting_job import START_MILLIS, AlertingJob, match_shards
+from tests.support.stream.alerting_job import COOLDOWN, START_MILLIS
 from tests.support.waiting import wait_for
 from tocsin.index.reference.alert_oracle import AlertOracle, OracleAlert
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.values import SCORE_SCALE
 from tocsin.stream.alerts import feed, rounds, snapshots, stage
-from tocsin.stream.alerts.clock import GRACE, MAX_READINGS, UNKNOWN, AlertClock
 from tocsin.stream.commands.admin.alerts_reset import alerts_reset
 from tocsin.stream.commit import failpoints, output, task_output
 from tocsin.stream.config.query_names import alert_topic_of
@@ -30,25 +28,12 @@ from tocsin.stream.config.settings import load_settings
 from tocsin.stream.counts import recorder
 from tocsin.stream.counts.store import AlertCount, alert_counts
 from tocsin.stream.kafka import clients
-from tocsin.stream.queries import match_passes
 
-COOLDOWN = {"filter": "x = 1", "alert": {"cooldown": "10m"}}
 STAGE_PLACES = ["alerts.produced", "alerts.offsets-sent", "alerts.committed", "alerts.snapshot"]
 
 
 class Killed(BaseException):
     pass
-
-
-@pytest.fixture
-def job_with(broker, tmp_path, monkeypatch):
-    monkeypatch.setattr(match_passes, "match_shards", match_shards)
-    monkeypatch.setattr(feed, "TICK_SECONDS", 3600.0)  # the tests move the clock
-    jobs = []
-    yield lambda *settings: jobs.append(AlertingJob(broker.bootstrap_servers, tmp_path, *settings)) or jobs[-1]
-    for job in jobs:
-        job.close()
-    task_output._groups.clear()
 
 
 @pytest.fixture
@@ -159,35 +144,6 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
     assert len(wanted) > 50 * len(places)
     assert sum(n["rank"] == 1 for n in found) == sum(b'"x": 0' in e["value"] for own in job.events for e in own)
     assert job.run.ends.beginnings(alert_topic_of(job.settings))[0] > 0, "snapshots let the job delete records"
-
-
-def test_a_job_does_nothing_for_policies_until_it_has_one(job_with):
-    job = job_with()
-    job.subscribe({"plain": {"filter": "x = 1"}})
-    job.publish(0, {"x": 1})
-    job.start().batch()
-    job.subscribe({"later": {"filter": "x = 2"}})
-    job.publish(0, {"x": 2})
-    with patch.object(feed, "read_manifest", side_effect=AssertionError("only the first version is searched")):
-        job.run.batch()
-    assert ["alert" in n for n in job.alerts()] == [False, False]
-    assert (job.run.feed._threads, job.run.ends.of_all_records(alert_topic_of(job.settings))) == ([], {0: 0})
-    job.subscribe({"plain": COOLDOWN})
-    job.publish(0, {"x": 1})
-    job.run.batch()
-    assert [n["event"]["offset"] for n in job.alerts() if "alert" in n] == [2]
-
-
-def test_a_replayed_batch_with_an_older_version_does_not_hide_the_first_policy(job_with):
-    job = job_with()
-    job.subscribe({"plain": {"filter": "x = 2"}})
-    job.publish(0, {"x": 2})
-    job.start().handler._pinned_version(1)  # the run ends before it commits this batch
-    job.subscribe({"first": COOLDOWN})
-    job.start(keeps_folders=True).batch()
-    job.publish(0, {"x": 1})
-    job.run.batch()
-    assert [n["event"]["offset"] for n in job.alerts() if "alert" in n] == [1]
 
 
 def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job_with, armed):
@@ -408,21 +364,3 @@ def test_a_job_that_has_lost_its_log_or_its_offsets_starts_only_after_a_reset(jo
     set_topic_config(broker.bootstrap_servers, topic, "retention.ms", "1000000")
     with pytest.raises(TocsinError, match=r"could delete alert state.*--add-config retention.ms=-1"):
         job.start()
-
-
-def test_the_clock_waits_for_the_offsets_of_each_reading_in_bounded_memory():
-    clock = AlertClock()
-    for second in range(1, 5 * MAX_READINGS):
-        clock.add(GRACE + second, {0: second, 1: 7})
-    assert len(clock._readings) <= MAX_READINGS
-    assert clock.at({0: 10**6, 1: 6}) == UNKNOWN
-    assert 4_000 < clock.at({0: 4_100, 1: 7}) <= 4_100
-    assert clock.at({0: 10**6, 1: 7}) == clock.at({}) == 5 * MAX_READINGS - 1
-
-
-def test_the_clock_advances_under_a_steady_lag_of_hours():
-    clock, lag = AlertClock(), 20_000
-    for second in range(1, 4 * lag):
-        clock.add(GRACE + second, {0: second})
-        reached = clock.at({0: second - lag})
-    assert lag < reached < 3 * lag

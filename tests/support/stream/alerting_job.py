@@ -40,6 +40,7 @@ from tocsin.stream.workers.shard_merge import merge_batches
 
 SCHEMA = RECORDS.append(pa.field("headers", COLUMN_TYPE))
 
+COOLDOWN = {"filter": "x = 1", "alert": {"cooldown": "10m"}}
 START_MILLIS = (int(time.time()) - 86_400) // 60 * 60_000
 """Minute 0 of the tests, a day ago."""
 

@@ -1,0 +1,19 @@
+"""A job without Spark for the tests of alert policies."""
+
+import pytest
+
+from tests.support.stream.alerting_job import AlertingJob, match_shards
+from tocsin.stream.alerts import feed
+from tocsin.stream.commit import task_output
+from tocsin.stream.queries import match_passes
+
+
+@pytest.fixture
+def job_with(broker, tmp_path, monkeypatch):
+    monkeypatch.setattr(match_passes, "match_shards", match_shards)
+    monkeypatch.setattr(feed, "TICK_SECONDS", 3600.0)  # the tests move the clock
+    jobs = []
+    yield lambda *settings: jobs.append(AlertingJob(broker.bootstrap_servers, tmp_path, *settings)) or jobs[-1]
+    for job in jobs:
+        job.close()
+    task_output._groups.clear()
