@@ -64,7 +64,7 @@ FILTERS = (
 )
 EVENTS = (
     b'{"a": ["x", "y"], "b": 2, "t": "x \\u00e9", "$weights": {"a": {"x": 0.5}}}',
-    b'{"a": "z", "b": 2.5, "d": {"e": 1}, "flag": true, "n": 7, "$top": 1}',
+    b'{"a": "z", "b": 2.5, "d": [{"e": 1}, 2], "flag": true, "n": 7, "$top": 1}',
     b"not an event",
 )
 

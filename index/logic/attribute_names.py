@@ -21,6 +21,7 @@ from tocsin.schemas.values import Value
 _MARK = "\0["
 _FIELDS_MARK = "\0*"
 _COUNT_MARK = "\0#"
+_SOLE_MARK = "\0="
 
 ELAPSED = "~elapsed"
 """The step of ``age`` that subtracts an instant from the event's time. No other step depends on the event."""
@@ -67,6 +68,16 @@ def fields_prefix(name: str) -> str | None:
 def count_path(name: str) -> str | None:
     """Return the path if a canonical name is that of ``count(path)`` or is derived from it, otherwise None."""
     return _after_mark(name, _COUNT_MARK)
+
+
+def sole_name(path: str) -> str:
+    """Return the reserved attribute of the events that have exactly one element at a path."""
+    return _SOLE_MARK + path
+
+
+def sole_path(name: str) -> str | None:
+    """Return the path if a name is a `sole_name`, otherwise None."""
+    return name.removeprefix(_SOLE_MARK) if name.startswith(_SOLE_MARK) else None
 
 
 def is_computed(base: str) -> bool:

@@ -26,11 +26,11 @@ from tocsin.schemas.limits import DEFAULT_LIMITS
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.values import SCORE_SCALE
 
-RECORD = {"t": "one two", "n": 7, "m": 7, "items": [{"x": 1, "y": 2}], "p": [13.4, 52.5]}
+RECORD = {"t": "one two", "n": 7, "m": 7, "items": [{"x": 1, "y": 2}, {}], "p": [13.4, 52.5]}
 EXPENSIVE = (
     *("t contains 'two'", "t matches '[a-z ]+'", "t has 'two'", "n % 2 = 1", "substring(t, 5) = 'two'", "* = 7"),
     *("any items where (x = 1 and y = 2)", "p within 1 km of (52.5, 13.4)", "n = field(m)", "items.* = 2"),
-    *("count(items) + 1 = 2", "items is distinct from field(p)", "t has 'one' within 0 words of 'two'"),
+    *("count(items) + 1 = 3", "items is distinct from field(p)", "t has 'one' within 0 words of 'two'"),
     "at least 2 of (n = 7, m = 7, a = 1, b = 1, c = 1, d = 1, e = 1)",
 )
 CHEAP = (

@@ -17,6 +17,7 @@ from tocsin.index.block.format.layout import NO_LEAF, Int32s, Int64s
 from tocsin.index.block.predicates.vocabulary import ALWAYS, Vocabulary
 from tocsin.index.columns.slices import starts_of
 from tocsin.index.events.event_block import TIME_ATTRIBUTE
+from tocsin.index.logic.flat_elements import conjuncts, flatten_elements
 from tocsin.index.logic.normal_form import FALSE, can_score
 from tocsin.index.logic.weighted_leaves import match_condition
 from tocsin.schemas.expression import And, Expression, In, Or, Range
@@ -54,13 +55,19 @@ class Clauses(NamedTuple):
 class ClauseReader:
     """Converts subscriptions to clauses and interns their predicates and leaves.
 
+    Parameters
+    ----------
+    flattens
+        Whether to apply `tocsin.index.logic.flat_elements`.
+
     Attributes
     ----------
     vocabulary, leaves
         The predicates and scoring leaves interned so far.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, flattens: bool = False) -> None:
+        self._flattens = flattens
         self.vocabulary = Vocabulary()
         self.leaves = Leaves()
         self._fast_path = FastPathReader(self._test)
@@ -74,7 +81,7 @@ class ClauseReader:
         for ordinal, subscription in enumerate(subscriptions):
             result = fast_path.read(subscription.expression) if subscription.mode == "all" else None
             if result is None:
-                for clause in self.clauses(subscription):
+                for clause in self.clauses(flatten_elements(subscription) if self._flattens else subscription):
                     tests = [arg for arg in clause.args if isinstance(arg, LiteralNode)]
                     if clause.mode_score is not None or len(tests) < len(clause.args):
                         trees[len(ordinals)] = clause
@@ -118,8 +125,7 @@ class ClauseReader:
         return self._tree(expression) if isinstance(expression, And | Or) else self._test(expression)
 
     def _conjuncts(self, expression: Expression) -> list[Node]:
-        args = expression.args if isinstance(expression, And) else (expression,)
-        return [self.node(arg) for arg in args]
+        return [self.node(arg) for arg in conjuncts(expression)]
 
     def _test(self, leaf: Expression) -> LiteralNode:
         if isinstance(leaf, In):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -40,6 +40,11 @@ class ElementTests:
     """Evaluates the ``element`` predicates of a segment, whose arrays are at ``paths``. Threads may share it.
 
     The elements come from the block's nodes where possible, and otherwise from its documents.
+
+    Attributes
+    ----------
+    evaluators
+        One for each group of predicates, so that an array at one path is tested only against that path's guards.
     """
 
     def __init__(self, parts: Parts, paths: Sequence[str], open_: Open) -> None:
@@ -50,18 +55,25 @@ class ElementTests:
         needed = dict(zip(paths, self._matcher.project_by_value(PATH, paths), strict=True))
         is_small = sum(len(one.names | one.paths) for one in needed.values()) <= MAX_PROJECTED_NAMES
         self._uses_nodes = is_small and not (self._matcher.reads_documents or config.DISABLE_JIT)  # type: ignore[attr-defined]
-        names, below = set(paths), set(paths)
         if self._uses_nodes:
-            names |= {f"{path}.{name}" for path in paths for name in needed[path].names if not name.startswith("\0")}
-            below |= {f"{path}.{name}" for path in paths for name in needed[path].paths}
             self._tables = prepared(seeded_table(paths, 0)), prepared(inner.table)
             self._ids = [inner.listed.index(name) if name in inner.names else -1 for name in (PATH, SELF)]
         self._pool: list[EntryArrays] = []
-        reads = Projection(frozenset(names), paths=frozenset(below))
-        self.evaluator = Evaluator(self._run, self._row, (), paths, reads, not self._uses_nodes)
+        reads = [self._project(path, needed[path]) for path in paths]
+        self._reads = Projection.union(reads)
+        whole = Evaluator(self._run, self._row, (), paths, self._reads, not self._uses_nodes)
+        has_groups = "group" in parts  # since format 7
+        self.evaluators = list(_split(whole, read_only(parts, "group"), paths, reads)) if has_groups else [whole]
+
+    def _project(self, path: str, needed: Projection) -> Projection:
+        """Return what a block needs at a path whose conditions read ``needed`` of an element."""
+        if not self._uses_nodes:
+            needed = Projection(needed.names & {SELF})
+        names = frozenset(f"{path}.{name}" for name in needed.names if not name.startswith("\0"))
+        return Projection(names | {path}, paths=frozenset([path, *(f"{path}.{name}" for name in needed.paths)]))
 
     def _run(self, block: EventBlock, events: Int64s, results: Results) -> None:
-        if self._uses_nodes and self.evaluator.reads.paths <= block.paths:
+        if self._uses_nodes and self._reads.paths <= block.paths:
             events = self._match_nodes(block, events, results)
         if not len(events):
             return
@@ -116,6 +128,18 @@ class ElementTests:
             has_nodes=bool(inner.paths),
         )
         return prepared(entries)
+
+
+def _split(whole: Evaluator, group: Int32s, paths: Sequence[str], reads: Sequence[Projection]) -> Iterator[Evaluator]:
+    """Yield the evaluator of each group; see `tocsin.index.block.side_indexes.nested.element_arrays`."""
+    order = np.argsort(group, kind="stable")
+    groups, starts = np.unique(group[order], return_index=True)
+    for number, rows in zip(groups.tolist(), np.split(np.take(whole.rows, order), starts[1:]), strict=True):
+        path, read = paths[number // 2], reads[number // 2]
+        if number % 2:
+            yield whole._replace(rows=rows, triggers=read.names & {f"{path}.{SELF}"}, reads=read, arrays=[path])
+        else:
+            yield whole._replace(rows=rows, triggers=[path], reads=read)
 
 
 @kernel

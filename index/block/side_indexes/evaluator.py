@@ -36,7 +36,7 @@ class Evaluator(NamedTuple):
     ----------
     run
         Takes the block, the ascending rows of the events that need the evaluator, and the receiver of its results. It
-        may add correct results for other events too.
+        may add correct results for other events too. Evaluators with equal ``run`` share one call.
     rows, attributes
         The ids of the predicates that it decides, and the names of the attributes that it computes.
     triggers
@@ -46,6 +46,8 @@ class Evaluator(NamedTuple):
         What it needs of an event. It must fetch the ``prefixes`` itself, with `EventBlock.select`.
     reads_documents
         Whether it may need the documents of events whose structure is known.
+    arrays
+        Paths that are triggers only for an event that has several elements there. Each has a ``sole`` attribute.
     """
 
     run: Callable[[EventBlock, Int64s, Results], None]
@@ -54,6 +56,7 @@ class Evaluator(NamedTuple):
     triggers: Collection[str] | None = None
     reads: Projection = Projection()
     reads_documents: bool = False
+    arrays: Collection[str] = ()
 
 
 def projection_of(names: Iterable[str]) -> Projection:

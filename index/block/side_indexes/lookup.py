@@ -6,7 +6,7 @@ postings are selected, verified and ranked as for any other term. A segment with
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from functools import partial
 from typing import TypeVar
 
@@ -87,7 +87,7 @@ class Plan(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 _decode_plan = msgspec.msgpack.Decoder(Plan).decode
 
 
-def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Iterable[str], build: Build) -> Arrays:
+def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Collection[str], build: Build) -> Arrays:
     """Return the arrays of the side indexes, or none if the segment needs none.
 
     Parameters
@@ -120,7 +120,8 @@ def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Iterable[str], bui
         return {}
     arrays: Arrays = {PLAN: np.frombuffer(msgspec.msgpack.encode(plan), np.uint8)}
     if elements:
-        arrays |= put_below(element_arrays(list(elements.values()), list(elements), build), "elements")
+        own = element_arrays(list(elements.values()), list(elements), plan.elements, attributes, build)
+        arrays |= put_below(own, "elements")
     if counts:
         arrays |= put_below(count_arrays(list(counts.values()), list(counts), build), "counts")
     if shapes:
@@ -140,14 +141,14 @@ class SideIndexes:
     Attributes
     ----------
     evaluators
-        One for each kind of record predicate that the segment has.
+        At least one for each kind of record predicate that the segment has.
     """
 
     def __init__(self, parts: Parts, open_: Open) -> None:
         self.plan = plan = _decode_plan(parts[PLAN].tobytes())
         self.evaluators: list[Evaluator] = []
         if plan.elements:
-            self.evaluators.append(ElementTests(parts_below(parts, "elements"), plan.elements, open_).evaluator)
+            self.evaluators += ElementTests(parts_below(parts, "elements"), plan.elements, open_).evaluators
         if counts := parts_below(parts, "counts"):
             self.evaluators.append(CountTests(counts, open_).evaluator)
         if plan.points:

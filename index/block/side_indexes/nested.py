@@ -6,7 +6,7 @@ and the true arguments of each predicate are counted.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from typing import Protocol
 
 import msgspec
@@ -20,6 +20,8 @@ from tocsin.index.contract.engine import BoundedMatcher, Parts, TooManyMatches
 from tocsin.index.contract.matches import Matches
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
+from tocsin.index.logic.attribute_names import sole_name
+from tocsin.index.logic.flat_elements import can_flatten, conjuncts
 from tocsin.schemas.expression import And, AtLeast, Element, Expression, In
 from tocsin.schemas.records import Subscription
 
@@ -48,11 +50,21 @@ PATH = "\0path"
 _encode = msgspec.msgpack.Encoder().encode
 
 
-def element_arrays(leaves: Sequence[Element], rows: Sequence[int], build: Build) -> Arrays:
-    """Return the arrays of `tocsin.index.block.side_indexes.elements.ElementTests`, given each leaf's predicate id."""
-    paths = {leaf.attribute: In(PATH, (leaf.attribute,), (0.0,)) for leaf in leaves}
-    conditions = [And((paths[leaf.attribute], *_conjuncts(leaf.where))) for leaf in leaves]
-    return {"row": np.array(rows, np.int32), **_nested_arrays(conditions, build)}
+def element_arrays(
+    leaves: Sequence[Element], rows: Sequence[int], paths: Sequence[str], attributes: Container[str], build: Build
+) -> Arrays:
+    """Return the arrays of `tocsin.index.block.side_indexes.elements.ElementTests`, given each leaf's predicate id.
+
+    A leaf's ``group`` is twice the index of its path, plus 1 if the segment, which has these ``attributes``, uses it
+    only in the form of `tocsin.index.logic.flat_elements`.
+    """
+    place = {path: number for number, path in enumerate(paths)}
+    tests = [In(PATH, (path,), (0.0,)) for path in paths]
+    groups, conditions = [], []
+    for leaf in leaves:
+        groups.append(2 * place[leaf.attribute] + (sole_name(leaf.attribute) in attributes and can_flatten(leaf)))
+        conditions.append(And((tests[place[leaf.attribute]], *conjuncts(leaf.where))))  # flat, for the fast path
+    return {"row": np.array(rows, np.int32), "group": np.array(groups, np.int32), **_nested_arrays(conditions, build)}
 
 
 def count_arrays(leaves: Sequence[AtLeast], rows: Sequence[int], build: Build) -> Arrays:
@@ -103,11 +115,6 @@ def parts_below(parts: Parts, prefix: str) -> Parts:
 def put_below(arrays: Arrays, prefix: str) -> Arrays:
     """Return arrays under the names that `parts_below` reads."""
     return {f"{prefix}.{name}": array for name, array in arrays.items()}
-
-
-def _conjuncts(expression: Expression) -> tuple[Expression, ...]:
-    """Unwrap an AND, because a flat conjunction takes the builder's fast path."""
-    return expression.args if isinstance(expression, And) else (expression,)
 
 
 def _nested_arrays(expressions: Sequence[Expression], build: Build) -> Arrays:

@@ -50,11 +50,12 @@ def translate_block(tables, scratch, block, has_nodes, translated):  # type: ign
     if not _add_block_terms(tables, block, translated):
         return FULL
     look_up_terms(tables.terms, translated, 0, size[TERMS])
+    has_needs = len(scratch.state) > 0 or tables.has_soles
     for event in range(events):
         first = size[ENTRIES]
         if not _add_entries(scratch, block, event, translated):
             return FULL
-        if len(scratch.state) and not _find_needs(tables, scratch, block, has_nodes, event, first, translated):
+        if has_needs and not _find_needs(tables, scratch, block, has_nodes, event, first, translated):
             return FULL
     if len(scratch.state) > tables.first_compiled and not run_tests(
         tables.strings, scratch, translated, 0, size[TERMS]
@@ -161,7 +162,7 @@ def _log(event, term, weight, translated):  # type: ignore[no-untyped-def]
 
 @kernel
 def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  # type: ignore[no-untyped-def]
-    """Add the nulls and objects of an event whose entries start at ``first``, and find the evaluators that it needs."""
+    """Add the structure of an event whose entries start at ``first``, and find the evaluators that it needs."""
     scratch.clock[0] += 2
     stop, needed, attributes = translated.size[ENTRIES], scratch.clock[0] + 1, len(tables.null_row)
     count, is_known = _call_for(attributes, tables, scratch, 0), has_nodes
@@ -179,12 +180,16 @@ def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  #
                 return False
     if not is_known:
         count = _call_for(attributes + 1, tables, scratch, count)
+    elif tables.has_soles:
+        count = _add_sole_elements(tables, scratch, block.nodes, event, count, translated)
+        if count < 0:
+            return False
     has_guarded = tables.has_untriggered
     for evaluator in scratch.called[:count]:
         scratch.state[evaluator] += tables.guards.is_unguarded[evaluator]
         has_guarded |= not tables.guards.is_unguarded[evaluator]
     if has_guarded:
-        count = apply_guards(tables, scratch, translated, first, stop, count)
+        count = apply_guards(tables, scratch, translated, first, translated.size[ENTRIES], count)
     if not _serve_needs(tables, scratch, block, is_known, event, count, translated):
         return False
     for term in translated.log_term[first : stop if count else first]:
@@ -193,6 +198,27 @@ def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  #
             if evaluator >= 0 and scratch.state[evaluator] == needed:
                 translated.is_tested[term, kind] = 1
     return True
+
+
+@kernel
+def _add_sole_elements(tables, scratch, nodes, event, count, translated):  # type: ignore[no-untyped-def]
+    """Set the predicate of each path with one element, and call for the evaluators of each path with several.
+
+    Return the new ``count`` of the evaluators that the event calls for, or -1 if there is no space.
+    """
+    clock, elements, first = scratch.clock[0], scratch.elements, translated.size[ENTRIES]
+    for step in range(2):
+        for node in range(nodes.start[event], nodes.start[event + 1]):
+            path = translated.ordinal[nodes.attribute[node]]
+            if path < 0 or not tables.sole_row[path] or (nodes.term[node] < 0 and nodes.term[node] != OBJECT):
+                continue
+            if step == 0:
+                elements[path] = clock + (elements[path] >= clock)
+            elif elements[path] > clock:
+                count = _call_for(len(tables.sole_row) + 2 + path, tables, scratch, count)
+            elif not _add_truth(event, tables.sole_row[path], first, scratch, translated):
+                return -1
+    return count
 
 
 @kernel
@@ -208,11 +234,12 @@ def _serve_needs(tables, scratch, block, is_known, event, called, translated):  
             items = read_count(tables.count_path[evaluator], clock, scratch.tally)
             if not _add_integer(event, tables.count_attribute[evaluator], items, translated):
                 return False
-        elif reserve(translated, REQUESTS, 1):
+        elif scratch.requested[tables.leader[evaluator]] != clock:
+            if not reserve(translated, REQUESTS, 1):
+                return False
             n, translated.size[REQUESTS] = translated.size[REQUESTS], translated.size[REQUESTS] + 1
-            translated.request_event[n], translated.request_evaluator[n] = event, evaluator
-        else:
-            return False
+            translated.request_event[n], translated.request_evaluator[n] = event, tables.leader[evaluator]
+            scratch.requested[tables.leader[evaluator]] = clock
     if translated.size[TERMS] > first:
         look_up_terms(tables.terms, translated, first, translated.size[TERMS])
     return True

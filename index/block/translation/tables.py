@@ -31,7 +31,7 @@ from tocsin.index.contract.engine import Parts
 from tocsin.index.events.projection import Projection
 from tocsin.index.jit.kernel import bundle
 from tocsin.index.jit.prepared import prepared
-from tocsin.index.logic.attribute_names import fields_prefix, parse_derivation
+from tocsin.index.logic.attribute_names import fields_prefix, parse_derivation, sole_path
 from tocsin.index.text.case_maps import NO_MAP, CaseMap, fold_map, lower_map
 from tocsin.index.text.prefilter import PrefilterScratch
 from tocsin.index.text.substrings import NeedleScratch
@@ -50,9 +50,13 @@ class Tables(NamedTuple):
         The variants of each attribute; see `tocsin.index.block.translation.derived`.
     null_row, object_row
         int32 [attributes]: the id of the predicates ``explicit_null`` and ``is_object``, or 0.
+    sole_row, has_soles
+        int32 [attributes]: the id of the predicate that a path has exactly one element, or 0; and whether any has one.
     trigger_start, trigger
-        The evaluators that a value or node of each attribute calls for. Two more lists follow: the evaluators that
-        every event needs, and those for an event of unknown structure.
+        The evaluators that a value or node of each attribute calls for. More lists follow: the evaluators that every
+        event needs, those for an event of unknown structure, and those for several elements at each path.
+    leader
+        int32 [evaluators that Python calls]: the first evaluator with the same ``run``.
     is_untriggered, has_untriggered
         bool [evaluators]: whether any event needs the evaluator if a guard holds; and whether there is such a one.
     count_path, count_attribute
@@ -70,8 +74,11 @@ class Tables(NamedTuple):
     fold: CaseMap
     null_row: Int32s
     object_row: Int32s
+    sole_row: Int32s
+    has_soles: bool
     trigger_start: Int64s
     trigger: Int32s
+    leader: Int32s
     is_untriggered: Bools
     has_untriggered: bool
     count_path: Int32s
@@ -93,6 +100,10 @@ class TranslationScratch(NamedTuple):
         called for by the event, and one whose state is 1 more is needed by it.
     called
         int32 [evaluators]: the evaluators that the event calls for.
+    requested
+        int64, like `Tables.leader`: the clock of the last event for which a leader was requested.
+    elements
+        int64 [attributes]: equals the clock if the event has one element at a path, and is 1 more if it has several.
     row_entry
         See `tocsin.index.block.translation.guards.has_row`.
     tally
@@ -102,6 +113,8 @@ class TranslationScratch(NamedTuple):
     clock: Int64s
     state: Int64s
     called: Int32s
+    requested: Int64s
+    elements: Int64s
     row_entry: Int32s
     tally: Int64s
     needles: NeedleScratch
@@ -110,11 +123,13 @@ class TranslationScratch(NamedTuple):
     @classmethod
     def of(cls, tables: Tables) -> TranslationScratch:
         """Allocate the scratch space for a segment."""
-        evaluators, strings = len(tables.guards.is_unguarded), tables.strings
+        attributes, evaluators, strings = len(tables.null_row), len(tables.guards.is_unguarded), tables.strings
         return cls(
             *(np.zeros(1, np.int64), np.zeros(evaluators, np.int64), np.empty(evaluators, np.int32)),
+            np.zeros(len(tables.leader), np.int64),
+            np.zeros(attributes if tables.has_soles else 0, np.int64),
             np.zeros(tables.guards.first_in, np.int32),
-            np.zeros((len(tables.null_row), len(TALLY)), np.int64),
+            np.zeros((attributes if (tables.count_path >= 0).any() else 0, len(TALLY)), np.int64),
             NeedleScratch.of(strings.needles),
             PrefilterScratch.of(strings.patterns.prefilter),
         )
@@ -144,7 +159,8 @@ class SegmentTables:
         nulls, objects = (side.plan.nulls, side.plan.objects) if side else ({}, {})
         bases = [base for base, _, _ in derived.variants]
         triggers = [name for evaluator in self.evaluators for name in evaluator.triggers or ()]
-        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects, *derived.counted.values()]))
+        soles = {path: attribute for attribute, name in enumerate(names) if (path := sole_path(name)) is not None}
+        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects, *soles, *derived.counted.values()]))
         ordinal = {name: place for place, name in enumerate(every)}
         if len(every) > len(names):
             dictionary = Dictionary.build(np.zeros(len(every), np.int32), value_rows(every))
@@ -169,11 +185,15 @@ class SegmentTables:
 
         variants = [(ordinal[base], steps, attribute) for base, steps, attribute in derived.variants]
         variant_start, variant_steps, variant_attribute = _by_first(variants, len(every), 2)
-        trigger_start, trigger = _by_first(called, len(every) + 2, 1)
+        trigger_start, trigger = _by_first(called, len(every) * (2 if soles else 1) + 2, 1)
+        terms, sole_row = TermTables.of(parts, len(every)), np.zeros(len(every), np.int32)
+        sole_row[[ordinal[path] for path in soles]] = terms.exists_row[list(soles.values())]
+        leaders: dict[object, int] = {}
+        leader = [leaders.setdefault(evaluator.run, number) for number, evaluator in enumerate(self.evaluators)]
         self.tables = prepared(
             Tables(
                 dictionary.held,
-                TermTables.of(parts, len(every)),
+                terms,
                 variant_start,
                 variant_steps,
                 variant_attribute,
@@ -181,8 +201,11 @@ class SegmentTables:
                 fold_map() if any(steps & FOLD for _, steps, _ in variants) else NO_MAP,
                 np.array([nulls.get(name, 0) for name in every], np.int32),
                 np.array([objects.get(name, 0) for name in every], np.int32),
+                sole_row,
+                bool(soles),
                 trigger_start,
                 trigger,
+                np.array(leader, np.int32),
                 is_untriggered,
                 bool(is_untriggered.any()),
                 counts[0],
@@ -193,12 +216,15 @@ class SegmentTables:
                 self.strings.tables,
             )
         )
-        plain = (name for name in names if parse_derivation(name) is None and fields_prefix(name) is None)
+        plain = {name for name in names if parse_derivation(name) is None and fields_prefix(name) is None}
+        plain -= {names[attribute] for attribute in soles.values()}
         reads = [
             evaluator.reads if is_unguarded else Projection(evaluator.reads.names, paths=evaluator.reads.paths)
             for evaluator, is_unguarded in zip(self.evaluators, guards.is_unguarded, strict=False)
         ]
-        self.projection = Projection.union([Projection(frozenset([*plain, *bases])), *reads])
+        self.projection = Projection.union(
+            [Projection(frozenset([*plain, *bases, *soles]), paths=frozenset(soles)), *reads]
+        )
         has_unscanned_paths = self.projection.paths != self.projection.scanned_paths
         self.reads_documents = has_unscanned_paths or any(evaluator.reads_documents for evaluator in self.evaluators)
 
@@ -218,6 +244,7 @@ def _list_triggers(
             is_untriggered[number] = True
         if evaluator.reads.paths:
             called.append((unknown, number))
+        called += [(unknown + 1 + ordinal[path], number) for path in evaluator.arrays]
     return called, is_untriggered
 
 

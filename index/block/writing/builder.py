@@ -39,11 +39,11 @@ SHARED_USES = 4
 def build_parts(subscriptions: Sequence[Subscription], statistics: EventStatistics | None = None) -> Arrays:
     """Return a segment's arrays (`tocsin.index.block.format.layout`). A subscription's ordinal is its index."""
     with no_garbage_collection():  # the build creates many objects, and scanning them is slow
-        return _build_parts(subscriptions, statistics)
+        return _build_parts(subscriptions, statistics, flattens=True)
 
 
-def _build_parts(subscriptions: Sequence[Subscription], statistics: EventStatistics | None) -> Arrays:
-    reader = ClauseReader()
+def _build_parts(subscriptions: Sequence[Subscription], statistics: EventStatistics | None, flattens: bool) -> Arrays:
+    reader = ClauseReader(flattens)
     all_clauses = reader.read(subscriptions)
     leaves = reader.leaves.table()
     priorities = np.array([score_term(1.0, s.priority) for s in subscriptions], np.int64)
@@ -68,7 +68,10 @@ def _build_parts(subscriptions: Sequence[Subscription], statistics: EventStatist
     eager_index = _eager_index(rows, np.unique(programs.access), eager)
     sums = _sums(reader.vocabulary, reader.leaves)
     record_leaves = {rows.row[predicate]: leaf for predicate, leaf in reader.vocabulary.record_leaves.items()}
-    side = side_arrays(record_leaves, reader.vocabulary.attributes, lambda nested: _build_parts(nested, statistics))
+    # Flattening in the nested indexes too would double the size with each level of nesting.
+    side = side_arrays(
+        record_leaves, reader.vocabulary.attributes, lambda inner: _build_parts(inner, statistics, False)
+    )
     arrays = rows.arrays | postings | scores | eager_index | side
     return arrays | {"attribute_sums": sums, "sizes": np.array(sizes, np.int64)}
 

@@ -16,6 +16,7 @@ from tests.support.index.golden import (
     DUPLICATES,
     OWNER,
     PREFIX,
+    SIDE_PREFIX,
     SOURCE,
     events,
     final,
@@ -23,6 +24,7 @@ from tests.support.index.golden import (
     write,
 )
 from tests.support.local import local
+from tocsin import Matcher
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.indexing.compaction import stats_of
@@ -106,6 +108,24 @@ def test_the_directory_accepts_updates_and_merges(layout: IndexDirectory) -> Non
     wanted = {id_ for row in recorded_answers(layout, "latest") for id_, _ in row}
     assert wanted - {"always"} <= got
     assert "always" not in got
+
+
+@pytest.mark.parametrize("format_", range(6, FORMAT + 1))
+def test_saved_side_indexes_are_readable(format_: int) -> None:
+    matcher = Matcher.open(DATA / f"{SIDE_PREFIX}{format_}")
+    assert len(matcher._snapshot().segments) == 1
+    records = [
+        {"a": {"x": 1, "b": 2}},
+        {"a": [{"x": 1, "b": [0, 3]}, {}], "p": [2, 1]},
+        {"a": [{"x": 1}, {"b": 3}], "c": None},
+        {"a": 2},
+    ]
+    assert [[match.id for match in found] for found in matcher.match_many(records)] == [
+        ["at-least", "element"],
+        ["at-least", "element", "geo", "other"],
+        ["at-least", "other"],
+        [],
+    ]
 
 
 def shapes(layout: IndexDirectory) -> dict[str, object]:

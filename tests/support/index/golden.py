@@ -176,6 +176,22 @@ def save_alerts(root: Path) -> None:
     matcher.save(root)
 
 
+SIDE_PREFIX = "saved-side-indexes-"
+SIDE_FILTERS = {
+    "element": "any a where (x = 1 and any b where (@ > 1))",
+    "other": "not any a where (* = 2)",
+    "at-least": "at least 2 of (a is object, c is explicit null, a.x < field(a.b))",
+    "geo": "p within 1 km of (1, 2)",
+}
+
+
+def save_side_indexes(root: Path) -> None:
+    """Save a matcher with the side indexes that exist since format 6."""
+    matcher = Matcher()
+    matcher.add_many(SIDE_FILTERS)
+    matcher.save(root)
+
+
 def main() -> int:
     root = DATA / f"{PREFIX}{FORMAT}"
     if root.exists() and "--again" not in sys.argv:
@@ -183,8 +199,9 @@ def main() -> int:
         return 1
     shutil.rmtree(root, ignore_errors=True)
     write(root)
-    shutil.rmtree(DATA / f"{SAVED_PREFIX}{FORMAT}", ignore_errors=True)
-    save_alerts(DATA / f"{SAVED_PREFIX}{FORMAT}")
+    for prefix, save in ((SAVED_PREFIX, save_alerts), (SIDE_PREFIX, save_side_indexes)):
+        shutil.rmtree(DATA / f"{prefix}{FORMAT}", ignore_errors=True)
+        save(DATA / f"{prefix}{FORMAT}")
     print(f"wrote {root}, {sum(path.stat().st_size for path in root.rglob('*') if path.is_file()):,} bytes")
     return 0
 
