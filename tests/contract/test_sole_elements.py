@@ -11,6 +11,7 @@ from tests.fuzz.draw_records import RecordDraw
 from tests.support.planning import planned
 from tocsin.index.block.chunks.translated_block import REQUESTS
 from tocsin.index.block.engine import BlockEngine
+from tocsin.index.block.side_indexes import elements
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.expression import And, AtLeast, Element, In, Not, Or
@@ -67,7 +68,7 @@ def test_one_nested_match_serves_all_paths():
 
 
 ODD_RECORDS = [
-    {},
+    *({}, {"a": {"x": 1, "@": 5}}),
     *({"a": a} for a in (1, 2, [1, 2], {}, {"@": 1}, {"@": [1, 2]}, {"@": {"x": 1}}, [{"@": 1}, 2], {"x": 1}, [{}, 1])),
     *({"a": {"b": b}} for b in (1, {"x": 1}, {"x": 1, "y": 2}, [{"x": 1}, {"y": 2}], {"@": 1}, None)),
     *({"a.x": 1}, {"a": {}, "a.x": 1}, {"a": [{}], "a.x": 1}, {"a": {"b.x": 1, "b": {"y": 2}}}),
@@ -81,12 +82,21 @@ ODD_RECORDS = [
         *("@ = 1", "@ != 1", "@ exists", "@ = 1 or x = 1", '"@.x" = 1', "@ is object", "count(@) = 1", "@ = field(@)"),
         *("true", "false", "x != 1", "x > 0", "x within (1)", "* = 1", "b.* = 1", "b is object", "count(b) = 0"),
         *("any b where (x = 1 and y = 2)", "not any b where (x = 1)", "any b where (@ = 1)", "any @ where (@ = 1)"),
+        *("x = 1 or length(@) < 0", "@ exists or not @ exists"),
         "at least 2 of (any b where (x = 1), any b where (y = 2), x = 1)",
     ],
 )
 def test_unusual_elements_give_the_oracles_answers(condition):
     leaf = parse_filter(f"any a where ({condition})")
     compare([Subscription("0", leaf), Subscription("1", Not(leaf))], ODD_RECORDS)
+
+
+def test_a_condition_that_is_never_true_needs_no_other_kernels():
+    records = [{"a": [{"x": 1}, {}]}]
+    compare([Subscription("0", parse_filter("any a where (x = 1)"))], records)
+    signatures = len(elements._list_elements.overloads)
+    compare([Subscription("0", parse_filter("any a where (x = 1 and x != 1)"))], records)
+    assert len(elements._list_elements.overloads) == signatures
 
 
 def test_a_rewrite_stays_right_if_simplification_removes_part_of_it():

@@ -27,7 +27,7 @@ from tocsin.schemas.records import Event
 MAX_PROJECTED_NAMES = 1 << 15
 """Below each path, the names that its conditions read are projected. If there are more in total, documents are read.
 
-Each update that changes the projection takes a few microseconds per name.
+Each update that changes the projection takes a few microseconds per name, and nested paths multiply the names.
 """
 
 _FIRST_ENTRIES, _KEPT_ENTRIES, _BYTES_PER_ENTRY = 1 << 11, 1 << 17, 32
@@ -120,7 +120,7 @@ class ElementTests:
         inner, table = self._inner, self._inner.table
         event, name, role = np.empty((3, size), np.int32)
         offsets, keys = np.zeros(size + 1, np.int64), np.empty(_BYTES_PER_ENTRY * size + PADDING, np.uint8)
-        is_wanted = np.array([name in inner.names for name in inner.listed])
+        is_wanted = np.array([name in inner.names for name in inner.listed], np.bool_)
         entries = EntryArrays(
             *(np.zeros(1, np.int64), event, name, role, np.ones(size), offsets[:-1], offsets[1:], keys),
             *(table.data, table.offsets, is_wanted, np.full(len(is_wanted), -1, np.int32)),
@@ -137,7 +137,7 @@ def _split(whole: Evaluator, group: Int32s, paths: Sequence[str], reads: Sequenc
     for number, rows in zip(groups.tolist(), np.split(np.take(whole.rows, order), starts[1:]), strict=True):
         path, read = paths[number // 2], reads[number // 2]
         if number % 2:
-            yield whole._replace(rows=rows, triggers=read.names & {f"{path}.{SELF}"}, reads=read, arrays=[path])
+            yield whole._replace(rows=rows, triggers=[f"{path}.{SELF}"], reads=read, arrays=[path])
         else:
             yield whole._replace(rows=rows, triggers=[path], reads=read)
 
