@@ -14,6 +14,7 @@ from tocsin.index.indexing.writer import IndexWriter
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.checkpoint import batch_end_offsets
 from tocsin.stream.commit.output import CommitResult
+from tocsin.stream.common.offsets import covers
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.worker_pass import map_partitions, pass_through_workers
 from tocsin.stream.state.changelog import Changelog
@@ -41,6 +42,10 @@ class SubscriptionBatches(QueryBatches):
         """Index one micro-batch; safe to run again."""
         started = perf_counter_ns()
         end = batch_end_offsets(self.checkpoint, batch, self.task.topic)
+        # A stop can come before Spark records a finished micro-batch. Decoding it again would hold up the events.
+        if self.progress.version and covers(self.progress.indexed, end) and self.output.covers(end):
+            self._state.maintain(end)
+            return
         task = msgspec.structs.replace(self.task, committed=self.output.committed)
         results = pass_through_workers(
             frame,

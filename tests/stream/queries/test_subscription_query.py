@@ -9,6 +9,7 @@ from types import SimpleNamespace
 from typing import Any, TypeAlias, cast
 
 import pyarrow as pa
+import pytest
 
 from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.engines import engine_named
@@ -88,3 +89,23 @@ def test_spooled_dead_letters_are_committed_and_cleared_by_the_next_batch(tmp_pa
         batches(cast(Any, Frame(pa.Table.from_batches(wrong))), number)
         assert len(list((tmp_path / "spool").iterdir())) == 2, "the dead letters and the changes of this batch"
     assert [len(rows.values_of(answers, rows.DEAD_LETTER)) for answers in committed] == [4, 4]
+
+
+@pytest.mark.parametrize(
+    ("indexed", "committed", "skipped"), [(True, True, True), (True, False, False), (False, True, False)]
+)
+def test_a_replay_reads_no_records_if_they_are_indexed_and_committed(tmp_path, indexed, committed, skipped):
+    batches, read = batches_of(tmp_path), []
+
+    class WatchedFrame(Frame):
+        def mapInArrow(self, function, schema):  # noqa: N802 (Spark's name)
+            read.append(True)
+            return super().mapInArrow(function, schema)
+
+    written = records((b"s", {"filter": "v = 1"}))
+    if indexed:
+        batches(Frame(written), 0)
+    batches.output.covers = lambda end: committed
+    batches(WatchedFrame(written), 0)
+    assert read == [True] * (not skipped)
+    assert latest_version(batches.task.index) == 1
