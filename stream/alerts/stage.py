@@ -11,6 +11,7 @@ The state and the alerts are a function of the log alone. A *round* is the event
 
 from __future__ import annotations
 
+import gc
 import math
 import threading
 import time
@@ -26,6 +27,7 @@ from msgspec.structs import replace
 
 from tocsin.index.alerts.messages import Firing
 from tocsin.index.alerts.state import AlertState
+from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.schemas.codecs.avro_schemas import RegistryUnavailable
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts.position import AlertOutput, Position
@@ -174,6 +176,7 @@ class AlertStage:
         self.state.update(changes.changed)
         self.last_change = changes.number
 
+    @no_garbage_collection()  # a round creates no cycles, and scanning its events would take half of its time
     def _end_round(self, offset: int, marker: alert_log.Marker | None) -> None:
         """Apply the round that ends at ``offset``, and commit its alerts (steps 1 to 3)."""
         state, before = self.state, self._position
@@ -211,6 +214,7 @@ class AlertStage:
             except RegistryUnavailable as error:
                 self._context.say(f"retrying alerts in {REGISTRY_PAUSE_SECONDS:g} s: {error}")
                 self._check_stop(REGISTRY_PAUSE_SECONDS)
+                gc.collect()  # the round has paused the collector for all threads, and an outage can be long
 
     def _commit(self, rows: list[Row], position: Position) -> None:
         committed = self._output.commit(rows, position, self._context.progress.indexed.get(0, 0))
