@@ -24,6 +24,7 @@ from benchmarks.support import command, tables
 from benchmarks.support.releases import BASELINE, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import Samples, format_median, format_spread, mark_noise
+from benchmarks.support.timing import processor
 from tocsin.stream.demo.workload import Workload
 
 RATE = 1_000
@@ -79,7 +80,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     jobs = [(contender, top) for top in options.top for contender in (options.release, *options.commit)]
     for contender, top in [(EMPTY, 0), *jobs]:
         rows.append(measure_job(workload, contender, top, effort, console))
-        write_json(RESULTS / "backlog.json", rows)
+        write_json(RESULTS / "backlog.json", {"processor": processor(), **effort._asdict(), "rows": rows})
     print(format_table(rows))
 
 

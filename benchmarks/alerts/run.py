@@ -23,11 +23,16 @@ from benchmarks.support import command
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import format_ratio, format_spread
 from benchmarks.support.tables import format_figures
+from benchmarks.support.timing import processor
 
 
 class AlertResults(msgspec.Struct, frozen=True):
-    """The stored figures."""
+    """The stored figures, with the job's subscriptions, the events of a backlog and the seconds of a steady load."""
 
+    processor: str
+    subscriptions: int
+    backlog: int
+    seconds: int
     rounds: list[JobRound]
     states: list[StateRow]
 
@@ -49,7 +54,8 @@ def main(argv: Sequence[str] | None = None) -> None:
     if options.rounds:
         rounds += measure_job(options.subscriptions, options.backlog, options.seconds, options.rounds, console)
         print(format_rounds(rounds))
-    write_json(RESULTS / "alerts.json", AlertResults(rounds, states))
+    sizes = options.subscriptions, options.backlog, options.seconds
+    write_json(RESULTS / "alerts.json", AlertResults(processor(), *sizes, rounds, states))
     print(format_states(states))
 
 

@@ -61,7 +61,7 @@ def _measure_state(keys: int) -> StateRow:
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name:
         samples = (_events(rng.choices(range(pairs), k=SAMPLE)) for _ in range(REPEATS))
         times = [1e6 * _time_round(state, events, Path(name)) / SAMPLE / MATCHES for events in samples]
-        return StateRow(keys, times, resident / keys, [_time_restart(state, Path(name)) for _ in range(RESTARTS)])
+        return StateRow(keys, times, resident / keys, _time_restarts(state, Path(name)))
 
 
 def _events(numbers: Iterable[int]) -> list[AlertEvent]:
@@ -84,28 +84,31 @@ def _time_round(state: AlertState, events: list[AlertEvent], folder: Path) -> fl
         return time.thread_time() - began
 
 
-def _time_restart(state: AlertState, folder: Path) -> float:
+def _time_restarts(state: AlertState, folder: Path) -> Samples:
     with Broker() as broker:
         settings = load_settings(None, [f"kafka.bootstrap_servers={broker.bootstrap_servers}"], {})
         ensure_topics(settings)
         with clients.BrokerMetadata(settings) as ends:
             output = AlertOutput.open(settings, ends)
+        with closing(output.producer):
             for row in snapshot_rows(state, "benchmark"):
                 output.producer.commit_rows([row])
-        context = StageContext(settings, Encoding(), folder, IndexProgress(0, {}), Instruments("").alerts, print)
-        stage = AlertStage(context, output, Position(output.topic.id, 0, snapshot="benchmark"))
+            context = StageContext(settings, Encoding(), folder, IndexProgress(0, {}), Instruments("").alerts, print)
+            position = Position(output.topic.id, 0, snapshot="benchmark")
+            return [_time_restart(AlertStage(context, output, position), state.keys) for _ in range(RESTARTS)]
 
-        def recover() -> None:
-            with suppress(Stopping):
-                stage.run()
 
-        thread, began = threading.Thread(target=recover, daemon=True), time.monotonic()
-        thread.start()
-        while stage.offset < 0 and thread.is_alive():
-            time.sleep(0.01)
-        seconds = time.monotonic() - began
-        stage.stopping.set()
-        thread.join()
-        output.producer.close()
-        assert stage.state.keys == state.keys
-        return seconds
+def _time_restart(stage: AlertStage, keys: int) -> float:
+    def recover() -> None:
+        with suppress(Stopping):
+            stage.run()
+
+    thread, began = threading.Thread(target=recover, daemon=True), time.monotonic()
+    thread.start()
+    while stage.offset < 0 and thread.is_alive():
+        time.sleep(0.01)
+    seconds = time.monotonic() - began
+    stage.stopping.set()
+    thread.join()
+    assert stage.state.keys == keys
+    return seconds

@@ -47,7 +47,7 @@ class Outcome(msgspec.Struct):
     text: bool
     load_seconds: float
     restart_seconds: float | None
-    phases: Phases
+    phases: Phases | None
     memory: Memory
     restart_memory: Memory | None
     segments: int
@@ -76,7 +76,7 @@ def _table(rows: list[Outcome]) -> Table:
             _form(row),
             f"{row.load_seconds:.1f}",
             "" if row.restart_seconds is None else f"{row.restart_seconds:.1f}",
-            *(f"{getattr(row.phases, phase):.1f}" for phase in PHASES),
+            *("" if row.phases is None else f"{getattr(row.phases, phase):.1f}" for phase in PHASES),
             f"{row.memory.all:,.0f}",
             f"{row.memory.private:,.0f}",
             str(row.segments),

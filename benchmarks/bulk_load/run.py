@@ -86,17 +86,18 @@ def main() -> None:
     report(measure_load(Load(options.size, options.text, options.restart, options.seed), console), console)
 
 
-def measure_load(load: Load, console: Console) -> Outcome:
-    """Load the subscriptions into a new job on a new broker."""
+def measure_load(load: Load, console: Console, with_phases: bool = True) -> Outcome:
+    """Load the subscriptions into a new job on a new broker. If wanted, first time a worker's steps on a sample."""
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-", ignore_cleanup_errors=True) as name:
-        folder = Path(name)
-        phases = _phases(folder / "sample", load.seed, load.text, min(SAMPLE, load.size))
-        console.print(f"one core: {phases}")
+        folder, phases = Path(name), None
+        if with_phases:
+            phases = _phases(folder / "sample", load.seed, load.text, min(SAMPLE, load.size))
+            console.print(f"one core: {phases}")
         with Broker(folder / "broker") as broker:
             return _measure(broker.bootstrap_servers, folder, load, phases, console)
 
 
-def _measure(bootstrap: str, folder: Path, options: Load, phases: Phases, console: Console) -> Outcome:
+def _measure(bootstrap: str, folder: Path, options: Load, phases: Phases | None, console: Console) -> Outcome:
     settings = _settings(bootstrap, folder)
     ensure_topics(settings)
     console.print(f"putting {options.size:,} records on the topic")

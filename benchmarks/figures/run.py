@@ -25,10 +25,11 @@ from benchmarks.dataframes.run import measure_sizes
 from benchmarks.figures.chart import draw_chart
 from benchmarks.figures.pages import PAGES, fill_page
 from benchmarks.figures.results import FILE, Figures, describe_setting, read_figures
-from benchmarks.figures.tables import JOBS, LOADED, ONE_SUBSCRIBER, WORKLOADS, format_sections
+from benchmarks.figures.tables import JOBS, LOADED, ONE_SUBSCRIBER, THREADED, WORKLOADS, format_sections
 from benchmarks.harness.flights import flights
 from benchmarks.support import command
 from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write, write_json
+from benchmarks.support.samples import needs_repeat
 from benchmarks.throughput import run as throughput
 from benchmarks.throughput.workloads import make_workload
 from tocsin.schemas.errors import TocsinError
@@ -88,17 +89,19 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
 
     for name in (*WORKLOADS, ONE_SUBSCRIBER):
         if name not in figures.library:
-            effort = throughput.Effort(MATCHING_ROUNDS, ROUNDS if name in LOADED else 0, warm_up=3 * scale)
+            loads = ROUNDS if name in LOADED else 0
+            effort = throughput.Effort(MATCHING_ROUNDS, loads, 3 * scale, worker=False, threads=name in THREADED)
             figures.library[name] = throughput.measure(name, make_workload(name, scale), effort, peers=True)
             yield name
-    sizes = backlog.Effort(scaled(100_000), scaled(400_000), max(8 * scale, 1), ROUNDS)
-    workload = cache(lambda: flights(sizes.subscriptions, console))
+    workload = cache(lambda: flights(scaled(100_000), console))
     for name, (contender, top) in JOBS.items():
         if name not in figures.jobs:
+            events = 400_000 if top <= 1 else 200_000  # both take 10 to 20 seconds
+            sizes = backlog.Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS)
             figures.jobs[name] = backlog.measure_job(workload(), contender, top, sizes, console)
             yield name
-    while len(figures.loads) < ROUNDS:
-        figures.loads.append(measure_load(Load(scaled(1_000_000), text=True, restart=True), console))
+    while needs_repeat([load.load_seconds for load in figures.loads], ROUNDS):
+        figures.loads.append(measure_load(Load(scaled(1_000_000), text=True, restart=True), console, with_phases=False))
         yield "initial load"
     if not figures.alert_rounds:
         seconds = max(scaled(6), 2)

@@ -38,6 +38,9 @@ ONE_SUBSCRIBER = "one-subscriber"
 LOADED = ("webhooks", "flights-100k", "detection", "news")
 """The workloads whose time to load is published."""
 
+THREADED = (*LOADED, "ads")
+"""The workloads whose size and speed-up with two threads are published."""
+
 JOBS = {
     "empty pipeline": (backlog.EMPTY, 0),
     "top 1": ("driver", 1),
@@ -96,7 +99,7 @@ def _library(figures: Figures) -> str:
 
 def _loading(figures: Figures) -> str:
     lines = []
-    for name in (*LOADED, "ads"):
+    for name in THREADED:
         own, *peers = figures.library[name]
         loads = [peer for peer in peers if peer.load_seconds]
         lines.append(

@@ -10,6 +10,14 @@ Samples = list[float]
 
 WITHIN_NOISE = "≈"
 
+SLOW_SECONDS = 60.0
+"""A load that takes longer than this varies little, so it is measured only twice."""
+
+
+def needs_repeat(seconds: Sequence[float], wanted: int) -> bool:
+    """Return whether a load with these durations so far should be measured once more."""
+    return len(seconds) < wanted and (len(seconds) < 2 or min(seconds) <= SLOW_SECONDS)
+
 
 def bounds(samples: Sequence[float]) -> tuple[float, float]:
     """Return the lowest and highest value. From five values on, the two extremes are left out first."""

@@ -5,6 +5,7 @@ then answers each command on its standard input with one line of JSON:
 
 * ``answers``: an object whose ``matches`` lists the numbers of each event's matching rules;
 * ``load``: the thread's CPU nanoseconds to parse and index the rules once more;
+* ``first-load``, for the Java libraries: the same for the load at the start;
 * ``threads SIZE COUNT``, for Tocsin: the throughput of two threads that share a matcher, relative to that of one;
 * ``STAGE SIZE COUNT``: the thread's CPU nanoseconds to take the first COUNT events, SIZE at a time, up to a `Stage`.
 """
@@ -17,7 +18,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Literal
 
@@ -25,6 +26,7 @@ import msgspec
 import psutil
 
 from benchmarks.support.releases import ROOT
+from benchmarks.support.samples import SLOW_SECONDS
 from benchmarks.throughput.workloads import Peer, Workload
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.jvm.java import java_executable
@@ -48,10 +50,11 @@ class Answers(msgspec.Struct):
 
 
 class Contender:
-    """A running contender."""
+    """A running contender. ``first_load`` is the CPU time of its load at the start, if that counts as a measurement."""
 
     def __init__(self, name: str, process: subprocess.Popen[bytes]) -> None:
         self.name = name
+        self.first_load: float | None = None
         self._process = process
 
     def answers(self) -> Answers:
@@ -62,9 +65,9 @@ class Contender:
         """Return its CPU microseconds per event."""
         return int(self._ask(f"{stage} {size} {count}")) / count / 1e3
 
-    def load_seconds(self) -> float:
-        """Load the rules once more, and return the CPU time."""
-        return int(self._ask("load")) / 1e9
+    def load_seconds(self, command: Literal["load", "first-load"] = "load") -> float:
+        """Load the rules once more and return the CPU time, or return that of the first load."""
+        return int(self._ask(command)) / 1e9
 
     def thread_speed_up(self, size: int, count: int) -> float:
         """Return how many times as many events two threads match as one, by the clock."""
@@ -93,25 +96,33 @@ def write_workload(workload: Workload, folder: Path) -> None:
     (folder / "rules").write_text("\n".join(workload.rules))
 
 
+@contextmanager
 def start_tocsin(
     name: str, folder: Path, release: Path | None = None, extra: Mapping[str, Any] | None = None
-) -> AbstractContextManager[Contender]:
+) -> Iterator[Contender]:
     """Index the workload and an extra subscription, and start the present code or the checkout of a release."""
     environment = os.environ | ({} if release is None else {"PYTHONPATH": str(release)})
     script = [sys.executable, "-P", "-W", "ignore::DeprecationWarning", str(HERE / "tocsin_contender.py")]
     arguments = [str(folder), str(folder / f"index-{name}"), msgspec.json.encode(extra).decode()]
     # Building has its own process, so that it does not count towards the contender's memory.
-    if subprocess.run(
-        [*script, "build", *arguments], env=environment, stdout=subprocess.DEVNULL, check=False
-    ).returncode:
+    build = subprocess.run([*script, "build", *arguments], env=environment, stdout=subprocess.PIPE, check=False)
+    if build.returncode:
         raise TocsinError(f"{name} could not index the workload; its error is above")
-    return _running(name, [*script, "serve", *arguments], environment)
+    with _running(name, [*script, "serve", *arguments], environment) as contender:
+        contender.first_load = int(build.stdout) / 1e9
+        yield contender
 
 
-def start_peer(name: Peer, folder: Path) -> AbstractContextManager[Contender]:
+@contextmanager
+def start_peer(name: Peer, folder: Path) -> Iterator[Contender]:
     """Start another library. Maven or Cargo downloads it on the first run."""
-    command = _rust_command(name) if name in ("quamina-rs", "RSigma") else _java_command(name)
-    return _running(name, [*command, name, str(folder)], os.environ)
+    is_rust = name in ("quamina-rs", "RSigma")
+    command = _rust_command(name) if is_rust else _java_command(name)
+    with _running(name, [*command, name, str(folder)], os.environ) as contender:
+        # The JVM's warm-up would distort a short load.
+        if not is_rust and (seconds := contender.load_seconds("first-load")) > SLOW_SECONDS:
+            contender.first_load = seconds
+        yield contender
 
 
 def _rust_command(name: Peer) -> list[str]:

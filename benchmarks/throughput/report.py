@@ -52,6 +52,7 @@ class Row(msgspec.Struct, frozen=True):
     load_seconds: Samples
     thread_speed_up: Samples
     index_bytes: int
+    processor: str = ""
 
 
 def format_tables(rows: Sequence[Row]) -> str:

@@ -19,6 +19,8 @@ from typing import NamedTuple
 from benchmarks.support import command
 from benchmarks.support.releases import BASELINE, check_out
 from benchmarks.support.results import RESULTS, read_rows, require_folder, write_json
+from benchmarks.support.samples import Samples, needs_repeat
+from benchmarks.support.timing import processor
 from benchmarks.throughput.contenders import Answers, Contender, Stage, start_peer, start_tocsin, write_workload
 from benchmarks.throughput.report import PRESENT, Row, format_tables
 from benchmarks.throughput.workloads import WORKLOADS, Workload, make_workload
@@ -49,11 +51,23 @@ CASES = {
 
 
 class Effort(NamedTuple):
-    """The rounds of matching, the repetitions of loading, and a peer's seconds of warm-up per case."""
+    """What to measure, and how often.
+
+    Attributes
+    ----------
+    rounds, loads
+        The rounds of matching, and the repetitions of loading.
+    warm_up
+        A peer's seconds of warm-up per case.
+    worker, threads
+        Whether to time a worker's path besides the library, and whether to time two threads.
+    """
 
     rounds: int
     loads: int
     warm_up: float
+    worker: bool = True
+    threads: bool = True
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -92,7 +106,7 @@ def measure(
             (contender, label): case._replace(events=min(case.events, events))
             for label, case in CASES.items()
             for contender in contenders
-            if contender.name not in workload.peers or case.stage in ("many", "call")
+            if case.stage in ("many", "call") or (effort.worker and contender.name not in workload.peers)
         }
         print(f"{name}: warming up", flush=True)
         for (contender, _), case in cases.items():
@@ -105,8 +119,8 @@ def measure(
         memory = [contender.megabytes() for contender in contenders]  # before the answers add to it
         answers = [contender.answers() for contender in contenders]
         _, size, count = cases[contenders[0], "many"]
-        speed_up = [contenders[0].thread_speed_up(size, count) for _ in range(min(effort.rounds, 5))]
-        loads = [[contender.load_seconds() for contender in contenders] for _ in range(effort.loads)]
+        speed_up = [contenders[0].thread_speed_up(size, count) for _ in range(min(effort.rounds, 5) * effort.threads)]
+        loads = _time_loads(contenders, effort.loads)
         index_bytes = sum(file.stat().st_size for file in (folder / f"index-{PRESENT}").rglob("*") if file.is_file())
     return [
         Row(
@@ -118,12 +132,23 @@ def measure(
             different=compare_answers(contender.name, found, answers[0], workload.exact),
             microseconds={label: times[one, label] for one, label in times if one is contender},
             megabytes=megabytes,
-            load_seconds=[load[place] for load in loads],
+            load_seconds=loads[place],
             thread_speed_up=[] if place else speed_up,
             index_bytes=0 if place else index_bytes,
+            processor=processor(),
         )
         for place, (contender, found, megabytes) in enumerate(zip(contenders, answers, memory, strict=True))
     ]
+
+
+def _time_loads(contenders: Sequence[Contender], count: int) -> list[Samples]:
+    """Let the contenders load their rules in turns, and return the CPU seconds of each one's loads."""
+    loads = [[] if one.first_load is None else [one.first_load][:count] for one in contenders]
+    for _ in range(count):
+        for contender, seconds in zip(contenders, loads, strict=True):
+            if needs_repeat(seconds, count):
+                seconds.append(contender.load_seconds())
+    return loads
 
 
 def _warm_up(contender: Contender, case: Case, seconds: float) -> None:

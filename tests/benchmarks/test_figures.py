@@ -8,7 +8,7 @@ from benchmarks.figures.results import Figures, read_figures
 from benchmarks.figures.tables import format_sections
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import VARIABLE
-from benchmarks.support.samples import format_ratio, format_rounded, format_spread
+from benchmarks.support.samples import format_ratio, format_rounded, format_spread, needs_repeat
 from tocsin.schemas.errors import TocsinError
 
 STORED = ROOT / "benchmarks" / "results" / "figures.json"
@@ -54,3 +54,9 @@ def test_noise_is_the_range_of_the_rounds_without_outliers():
     assert format_spread([1, 9, 10, 11, 500]) == "10 ±10%"
     assert format_ratio([10, 12, 14], [9, 10, 11]) == "≈1.20"
     assert format_ratio([11.5, 12, 14], [9, 10, 11]) == "1.20"
+
+
+def test_a_slow_load_is_measured_twice_and_others_as_often_as_wanted():
+    assert [needs_repeat([100] * done, 3) for done in range(4)] == [True, True, False, False]
+    assert [needs_repeat([10] * done, 3) for done in range(4)] == [True, True, True, False]
+    assert not needs_repeat([100], 1)

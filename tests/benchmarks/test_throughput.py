@@ -30,6 +30,8 @@ def test_the_present_code_is_timed_and_finds_the_oracles_number_of_matches(tmp_p
     events = [decode_event(json.dumps(event).encode()) for event in workload.events]
     assert row["matches"] == sum(oracle.matches(tree, event) for tree in trees for event in events) > 0
     assert row["microseconds"].keys() == run.CASES.keys()
+    assert len(row["load_seconds"]) == 1
+    assert row["processor"]
     assert "| `fan-out` |" in capsys.readouterr().out
 
 

@@ -99,11 +99,17 @@ public class PeerContender {
                 .map(line -> line.getBytes(StandardCharsets.UTF_8))
                 .toList();
         var clock = ManagementFactory.getThreadMXBean();
+        long firstLoad = -clock.getCurrentThreadCpuTime();
         Library library = load(arguments[0], rules);
+        firstLoad += clock.getCurrentThreadCpuTime();
         var commands = new BufferedReader(new InputStreamReader(System.in));
         for (String line = commands.readLine(); line != null; line = commands.readLine()) {
             if (line.equals("answers")) {
                 System.out.println(JSON.writeValueAsString(Map.of("matches", library.match(events))));
+                continue;
+            }
+            if (line.equals("first-load")) {
+                System.out.println(firstLoad);
                 continue;
             }
             if (line.equals("load")) {
