@@ -18,6 +18,7 @@ import psutil
 from benchmarks.support.samples import Samples
 from tocsin.index.alerts.messages import AlertEvent, Definition, MatchGroup
 from tocsin.index.alerts.state import AlertState
+from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.stream.alerts.position import AlertOutput, Position
 from tocsin.stream.alerts.rounds import MessageSpool, merge_by_time
 from tocsin.stream.alerts.snapshots import snapshot_rows
@@ -73,8 +74,8 @@ def _events(numbers: Iterable[int]) -> list[AlertEvent]:
 
 
 def _time_round(state: AlertState, events: list[AlertEvent], folder: Path) -> float:
-    """Time a round of two partitions, from the messages of the log on."""
-    with closing(MessageSpool(folder)) as spool:
+    """Time a round of two partitions, from the messages of the log on. The stage also pauses the garbage collector."""
+    with closing(MessageSpool(folder)) as spool, no_garbage_collection():
         for start in range(0, len(events), 1_000):
             spool.add(b"%d" % (start // 1_000 % 2), msgspec.msgpack.encode(events[start : start + 1_000]))
         events.clear()

@@ -29,7 +29,6 @@ from benchmarks.figures.tables import JOBS, LOADED, ONE_SUBSCRIBER, THREADED, WO
 from benchmarks.harness.flights import flights
 from benchmarks.support import command
 from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write, write_json
-from benchmarks.support.samples import needs_repeat
 from benchmarks.throughput import run as throughput
 from benchmarks.throughput.workloads import make_workload
 from tocsin.schemas.errors import TocsinError
@@ -100,7 +99,7 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
             sizes = backlog.Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS)
             figures.jobs[name] = backlog.measure_job(workload(), contender, top, sizes, console)
             yield name
-    while needs_repeat([load.load_seconds for load in figures.loads], ROUNDS):
+    while len(figures.loads) < ROUNDS:
         figures.loads.append(measure_load(Load(scaled(1_000_000), text=True, restart=True), console, with_phases=False))
         yield "initial load"
     if not figures.alert_rounds:
