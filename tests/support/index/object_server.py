@@ -14,6 +14,7 @@ from typing import NamedTuple
 from urllib.error import HTTPError, URLError
 
 from tests.support.ports import free_ports
+from tocsin.index.storage import files
 
 WEED = Path(sys.executable).with_name("weed")
 TIMEOUT = 60.0
@@ -65,6 +66,7 @@ def object_server(folder: Path) -> Iterator[ObjectServer]:
         _await(endpoint, process, folder / "weed.log")
         yield ObjectServer(endpoint)
     finally:
+        files._store.cache_clear()  # its clients have this server's port, and another test may use the same URL
         process.kill()
         process.wait()
 
