@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property, partial
+from itertools import chain
 from typing import Literal
 
 import numpy as np
@@ -168,7 +169,8 @@ class BlockMatcher:
         except IndexError:
             # Only score programs and leaves that add up several weights search an event's terms.
             always_sort = len(self._scores.clause_owner) > 0 or self._tables.has_derived
-            workspace = Workspace(self._sizes, self._rows, self.postings, self._scores, always_sort)
+            record_rows = np.fromiter(chain.from_iterable(one.rows for one in self._tables.evaluators), np.int32)
+            workspace = Workspace(self._sizes, self._rows, self.postings, self._scores, always_sort, record_rows)
             return _Searcher(Translator(self._tables), workspace, self._deletions[1])
 
     def _plan(

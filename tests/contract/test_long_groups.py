@@ -21,7 +21,9 @@ from tocsin.index.block.traversal import workspace
 from tocsin.index.block.traversal.hits import HitBuffer, HitCounts
 from tocsin.index.contract.engine import Engine, Parts
 from tocsin.index.events.event_block import EventBlock
+from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.expression import And, Exists, Expression, In, Not, NotIn, Or, Range
+from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.values import Value
 
@@ -119,3 +121,17 @@ def test_the_long_groups_are_evaluated_sparsely(kind: str, monkeypatch: pytest.M
     BlockEngine(32).open(parts).match(EventBlock.from_events(happened))
     assert sum(some.bit_count() > 1 for some in bits) > 100
     assert max(bits).bit_length() > 16
+
+
+@pytest.mark.parametrize("is_negated", [False, True])
+@pytest.mark.parametrize("text", ["x = field(y)", "z is explicit null", "any o where (* = 1)"])
+def test_a_long_group_sees_the_predicates_of_side_indexes(text: str, is_negated: bool) -> None:
+    """They are numbered like terms, but are not among the terms of an event."""
+    leaf = Not(parse_filter(text)) if is_negated else parse_filter(text)
+    shared = [And((In("key", (0,)), Or((leaf, In("b", (i + 1,)))))) for i in range(100)]
+    population = numbered([*shared, In("key", tuple(range(1, 9000)))])  # makes the key look selective
+    records = [{"key": 0, "x": 1, "y": 1, "z": None, "o": 1}, {"key": 0}] * 2
+    happened = [decode_event(msgspec.json.encode(record)) for record in records]
+    assert rows(BlockEngine(32).open(BlockEngine().build(population)), EventBlock.from_events(happened)) == expected(
+        population, happened
+    )

@@ -17,6 +17,9 @@ from tocsin.index.jit.kernel import inlined, kernel
 UNDECIDED = -1
 """The result for a literal or posting that must be evaluated with full masks."""
 
+UNLISTED = (1 << 32) - 1
+"""The term bits of a record predicate, which no event lists. A term of all 32 events merely goes undecided with it."""
+
 _SHORT_LIST = 4
 """An ``in`` predicate of up to this many terms is evaluated from the bits of its terms."""
 
@@ -96,7 +99,7 @@ def _narrow_by_terms(remaining, k, end, context):  # type: ignore[no-untyped-def
     while k < end and remaining != 0:
         code = np.int64(words[k])
         row = code >> ROW_SHIFT
-        if 0 < row <= len(bits):
+        if 0 < row <= len(bits) and bits[row - 1] != UNLISTED:
             satisfied = np.int64(bits[row - 1])
         else:
             satisfied = _list_bits(row, context)

@@ -36,7 +36,7 @@ class Buffers(NamedTuple):
     selections
         uint16: the chunk's selection vectors, see `tocsin.index.block.evaluation.sparse_events`.
     term_bits
-        uint32 [terms]: the selected events that have each term. It is zero between groups.
+        uint32 [terms]: the selected events that have each term. Between groups it is zero, or `UNLISTED`.
     candidates
         uint64 [W]: the events that reach the current group.
     selected

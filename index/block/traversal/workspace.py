@@ -15,6 +15,7 @@ from tocsin.index.block.chunks.spans import Span
 from tocsin.index.block.chunks.translated_block import TranslatedBlock
 from tocsin.index.block.evaluation.ordinal_lists import OrdinalLists
 from tocsin.index.block.evaluation.posting_eval import GatheredCells, Scratch
+from tocsin.index.block.evaluation.sparse_eval import UNLISTED
 from tocsin.index.block.evaluation.sparse_events import allocate_selections
 from tocsin.index.block.format.layout import (
     Int32s,
@@ -50,6 +51,8 @@ _KEPT_BYTES = 1 << 21
 class Workspace:
     """Owns the mutable state for matching one segment and resets it between chunks.
 
+    ``record_rows`` has the ids of the predicates that side indexes decide.
+
     Attributes
     ----------
     is_clean
@@ -57,11 +60,17 @@ class Workspace:
     """
 
     def __init__(
-        self, sizes: Sizes, rows: PredicateArrays, postings: PostingArrays, scores: ScoreArrays, always_sort: bool
+        self,
+        sizes: Sizes,
+        rows: PredicateArrays,
+        postings: PostingArrays,
+        scores: ScoreArrays,
+        always_sort: bool,
+        record_rows: Int32s,
     ) -> None:
         self._kinds = PredicateOffsets.of(rows, postings)
         self._sizes, self._segment, self._always_sort = sizes, (rows, postings, scores), always_sort
-        self._terms = len(rows.term_in_start) - 1
+        self._terms, self._record_rows = len(rows.term_in_start) - 1, record_rows
         self._attributes = len(postings.attribute_sums)
         self._axes = len(rows.ladder_range_start) - 1
         self._codes = postings.words.view(np.float32)
@@ -130,6 +139,8 @@ class Workspace:
         while bits < min(self._kinds.rows, BITSET_BITS):
             bits *= 2
         has_large_masks = 8 * words * self._terms >= LARGE_MASK_BYTES
+        term_bits = np.zeros(self._terms, np.uint32)
+        term_bits[self._record_rows - 1] = UNLISTED
         return Buffers(
             self._touched,
             np.empty(self._kinds.rows + MAX_RADIX, np.int32),
@@ -141,7 +152,7 @@ class Workspace:
             levels=allocation.zeros((LEVELS, words), np.uint64),
             plain=allocation.zeros(words, np.uint64),
             selections=allocate_selections(len(self._live[0]), words),
-            term_bits=np.zeros(self._terms, np.uint32),
+            term_bits=term_bits,
             candidates=allocation.zeros(words, np.uint64),
             selected=np.zeros(64 * words, np.int64),
             scored=np.zeros(64 * words, np.int64),
