@@ -17,7 +17,7 @@ from functools import cached_property
 from itertools import islice
 from typing import NamedTuple
 
-from tocsin.index.logic.attribute_names import Derivation, Step, derivation_of
+from tocsin.index.logic.attribute_names import ELAPSED, Derivation, Step, derivation_of
 from tocsin.index.logic.intervals import TEXTS, Interval, IntervalUnion, Kind, interval, point, prefix_of
 from tocsin.schemas.expression import Contains, Exists, Expression, In, Matches, Not, NotExists, NotIn, Range, Within
 from tocsin.schemas.functions.derived import derived_values
@@ -231,6 +231,8 @@ def _extends(longer: Derivation, shorter: Derivation) -> bool:
 def _derives_forbidden(value: Value, steps: Iterable[Step], forbidden: _Forbidden) -> bool:
     results: tuple[Value, ...] = (value,)
     for step in steps:
+        if step.function == ELAPSED:
+            return False  # an age depends on the event's time too
         results = tuple(result for each in results for result in derived_values(step.function, step.args, each))
     return any(map(forbidden.forbids, results))
 

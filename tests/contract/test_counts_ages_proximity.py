@@ -79,3 +79,11 @@ def test_distances_are_measured_only_where_both_sides_occur(monkeypatch):
     matcher = opened(BlockEngine(), numbered(Near("t", ("the",), (f"w{i}",), 1) for i in range(500)))
     block = EventBlock.from_events([decode_event(b'{"t": "the w7 x w8"}'), decode_event(b'{"t": "w9"}')])
     assert (rows(matcher, block), measured) == ([(0, 7, 0)], [2])
+
+
+@pytest.mark.parametrize("shape", ["at = '2026-05-01' and not {}", "at != '2026-05-01' or {}"])
+def test_a_known_instant_does_not_decide_its_age(shape):
+    ages = ("age(at) > 5", "age(at, 'days') in (0, 1)", "age(at) % 2 within (0)", "age(at) exists")
+    population = numbered(parse_filter(shape.format(age)) for age in ages)
+    events = [decode_event(b'{"at": "2026-05-01"}', time) for time in (None, *EVENT_TIMES)]
+    assert rows(opened(BlockEngine(), population), EventBlock.from_events(events)) == expected(population, events)
