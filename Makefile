@@ -17,6 +17,7 @@
 #   make lucene         compare 5,000 imported query strings with Lucene (needs a JDK)
 #   make rsigma         compare 2,000 converted Sigma rules with RSigma (needs Cargo)
 #   make golden         write a golden index directory, after a change of the index format
+#   make golden-log     write the golden alert log of this version, for a release
 #   make docs           regenerate the settings reference, after a change of the settings
 #   make lock           regenerate requirements.lock, after a change of the dependencies
 #   make clean          delete all generated files, including .venv
@@ -38,7 +39,7 @@ COMPILE = $(BIN)/tocsin compile
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
 
-.PHONY: help demo console setup test test-all test-fast upgrade-test check figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden docs lock clean java
+.PHONY: help demo console setup test test-all test-fast upgrade-test check figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden golden-log docs lock clean java
 
 help:
 	@sed -n 's/^#   //p' Makefile
@@ -104,6 +105,10 @@ rsigma: $(VENV)/.has-kernels
 # Run this after raising FORMAT in index/storage/array_file.py.
 golden: $(VENV)/.has-kernels
 	$(BIN)/python -m tests.support.index.golden $(ARGS)
+
+# Run this when making a release.
+golden-log: java $(VENV)/.has-kernels
+	$(BIN)/python -m tests.support.stream.golden_log $(ARGS)
 
 # A test fails if these generated files are out of date.
 docs: $(VENV)/.has-dev

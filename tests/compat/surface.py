@@ -1,6 +1,7 @@
 """Lists what a release offers, one item per line, using only the import paths that the release has.
 
-``COMMIT.txt`` is the output of ``PYTHONPATH=src:. python path/to/surface.py`` in a checkout of that commit.
+``COMMIT.txt`` is the output of ``PYTHONPATH=src:. python path/to/surface.py`` in a checkout of that commit. The releases
+numbered 0.1.0 promised every name without an underscore. Later ones promise only the names that the manual describes.
 """
 
 import ast
@@ -15,6 +16,7 @@ KERNEL_INTERNALS = re.compile(
     r"index\.(block\b(?!\.engine$)|compiling|prepared)|tocsin\.index\.(block|jit|decoding|text)\b"
 )
 PACKAGES = ("schemas", "index", "stream")
+PUBLIC_MODULES = ("tocsin", "tocsin.spark")
 
 
 def parameters(value):
@@ -67,6 +69,22 @@ def python_names():
                 value = resolve(module, name)
                 if not hasattr(value, "py_func") and not type(value).__module__.startswith("numba"):
                     yield " ".join(["python", module, name, *parameters(value)])
+
+
+def public_names():
+    """The names that `tocsin` and `tocsin.spark` export, with the methods, properties and fields of the classes."""
+    for module in PUBLIC_MODULES:
+        for name in sorted(import_module(module).__all__):
+            value = resolve(module, name)
+            yield " ".join(["python", module, name, *parameters(value)])
+            for member in own_members(value) if inspect.isclass(value) else ():
+                yield " ".join(["python", module, f"{name}.{member}", *parameters(getattr(value, member))])
+
+
+def own_members(class_):
+    """Return the public attributes that a class or its base classes in Tocsin define."""
+    bases = [base for base in class_.__mro__ if base.__module__.startswith("tocsin")]
+    return sorted({name for base in bases for name in vars(base) if not name.startswith("_")})
 
 
 def reason_codes(page):
@@ -130,4 +148,5 @@ if __name__ == "__main__":
     page = Path("docs/records.md" if has_server else "schemas/README.md")
     reasons = [line for line in reason_codes(page) if not line.endswith((".py", ".avsc", ".lark"))]
     routes = [*routes_and_metrics(), *(api_routes() if has_server else ())]
-    print(*flags(), *settings(), *routes, *reasons, *python_names(), sep="\n")
+    names = public_names() if Path("src/tocsin/_distribution.py").exists() else python_names()
+    print(*flags(), *settings(), *routes, *reasons, *names, sep="\n")

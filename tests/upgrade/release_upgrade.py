@@ -4,8 +4,10 @@
 compile the release's kernels. ``ARGS="-k tasks"`` selects the runs that resume with ``job.commit = "tasks"``.
 """
 
+import json
 import random
 import signal
+import time
 
 import pytest
 
@@ -15,9 +17,11 @@ from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tests.support.waiting import wait_for
 from tocsin.stream.commit import failpoints
 
-RELEASES = ["e1fd72c", "bb0707c"]
+RELEASES = ["e1fd72c", "bb0707c", "c7a8527"]
 WITHOUT_STATE_TOPIC = {"e1fd72c"}
+WITH_ALERTS = RELEASES[2:]
 JOB = {"top": 10, "max_events_per_batch": 150}
+HOSTS = 5
 
 
 @pytest.fixture(scope="module", params=RELEASES)
@@ -91,5 +95,54 @@ def test_a_killed_job_of_a_release_resumes_on_the_present_code(commit_id, releas
         client.drain()
         client.close()
         assert [n["alert"]["status"] for n in client.found] == ["firing"]
+    finally:
+        job.clean_up()
+
+
+def publish_loads(client, loads):
+    """Publish pairs of a load and its age in seconds to one partition, for each of several hosts."""
+    now = int(time.time())
+    for load, age in loads:
+        for host in range(HOSTS):
+            value = json.dumps({"host": host, "load": load})
+            client.producer.produce(client.topics.events, value, partition=0, timestamp=(now - age) * 1000)
+    assert client.producer.flush(60) == 0
+
+
+@pytest.mark.parametrize("commit", ["driver", "tasks"])
+@pytest.mark.parametrize("failpoint", ["alerts.produced", "alerts.committed"])
+@pytest.mark.parametrize("commit_id", WITH_ALERTS, scope="module")
+def test_the_alert_state_of_a_killed_release_continues(release, failpoint, commit, broker, tmp_path):
+    """The release dies inside a round with a late event. That round keeps the release's rules, so it ends the runs."""
+    job = JobUnderTest(broker.bootstrap_servers, Topics(), tmp_path, commit=commit, **JOB)
+    policies = {
+        "run": {"per": ["host"], "on_change": True, "resolved": True},
+        "once": {"per": ["host"], "cooldown": "forever"},
+        "count": {"per": ["host"], "count": 3, "within": "1d"},
+    }
+    try:
+        start_release(job, release)
+        client = Client(broker.bootstrap_servers, job)
+        client.subscribe({id_: {"filter": "load > 90", "alert": policy} for id_, policy in policies.items()})
+        publish_loads(client, [(95, 60)])
+        wait_for(lambda: client.poll() or len(client.found) == 2 * HOSTS, PATIENCE, "the release sent no alerts")
+
+        job.arm(failpoint, signal.SIGKILL)
+        publish_loads(client, [(10, 3600), (96, 30)])
+        assert job.process.wait(PATIENCE) == -signal.SIGKILL
+        job.await_gone()
+
+        job.start()
+        publish_loads(client, [(97, 10), (20, 0)])
+        expected = {"run": ["firing", "resolved"] * 2, "once": ["firing"], "count": ["firing"]}
+        wait_for(lambda: client.poll() or len(client.found) >= 6 * HOSTS, PATIENCE, "alerts are missing")
+        assert job.stop() == 0
+        client.drain()
+        client.close()
+        for host in range(HOSTS):
+            own = [n for n in client.found if n["alert"]["key"] == {"host": [host]}]
+            assert {
+                id_: [n["alert"]["status"] for n in own if n["subscription"] == id_] for id_ in policies
+            } == expected
     finally:
         job.clean_up()

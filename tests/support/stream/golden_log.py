@@ -1,0 +1,149 @@
+"""Golden alert logs: what a release left in Kafka when it was killed, and the alerts that it sent after a restart.
+
+``python -m tests.support.stream.golden_log`` writes the log of the current version to ``tests/data``. The log has a
+snapshot, a delivered round, and a partly delivered round. Both rounds contain late events.
+"""
+
+import sys
+import tempfile
+from contextlib import closing
+from pathlib import Path
+from unittest import mock
+
+import msgspec
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from tests.e2e.harness import quiet
+from tests.support.index.golden import DATA, START
+from tests.support.stream.alerting_job import START_MILLIS, AlertingJob
+from tests.support.waiting import wait_for
+from tocsin._distribution import VERSION
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.alerts import feed, stage
+from tocsin.stream.commit import failpoints
+from tocsin.stream.config.query_names import ALERTS, alert_topic_of, group_of
+from tocsin.stream.jvm.broker import Broker
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.alert_topic import open_alert_topic
+from tocsin.stream.kafka.committed import CommittedReader
+
+PREFIX = "alert-log-"
+FIRST_MINUTE = (int(START.timestamp()) * 1000 - START_MILLIS) // 60_000
+"""The golden logs' minute 0, in the minutes of `AlertingJob`."""
+
+POLICIES = {
+    "cooldown": {"per": ["k"], "cooldown": "1h"},
+    "once": {"per": ["k"], "cooldown": "forever"},
+    "count": {"per": ["k"], "count": 3, "within": "1h"},
+    "distinct": {"per": ["k"], "count": 3, "within": "1h", "distinct": "v"},
+    "run": {"per": ["k"], "on_change": True, "resolved": True},
+    "long-run": {"per": ["k"], "on_change": True, "for": "20m", "resolved": True},
+    "silence": {"per": ["k"], "silence": "15m", "resolved": True},
+}
+SUBSCRIPTIONS = {id_: {"filter": "v > 0", "labels": {"id": id_}, "alert": policy} for id_, policy in POLICIES.items()}
+
+# Each event is a key, a minute and the value of v.
+IN_SNAPSHOT = [("a", 0, 1), ("b", 1, 1), ("c", 2, 1), ("d", 2, 1), ("a", 3, 2), ("c", 4, 0)]
+DELIVERED = [("b", 10, 1), ("b", 2, 0), ("e", 11, 1), ("c", 1, 2)]
+PARTLY_DELIVERED = [("e", 18, 2), ("e", 5, 0), ("f", 19, 1), ("b", 3, 2), ("g", 19, 1), ("g", 6, 0), ("h", 20, 1)]
+AFTER_RESTART = [("a", 25, 3), ("b", 26, 3), ("c", 26, 0), ("d", 27, 0), ("e", 28, 3), ("g", 28, 1), ("f", 29, 0)]
+
+
+class GoldenLog(msgspec.Struct):
+    """The keys and values of the log, the stage's position in that list, and the alerts that `resume` returned."""
+
+    records: list[tuple[bytes, bytes]]
+    position: dict
+    alerts: list[str]
+
+
+def resume(job, golden):
+    """Copy a golden log to a new job's topic, start the job and publish more events. Return its alerts."""
+    settings, log = job.settings, alert_topic_of(job.settings)
+    with clients.BrokerMetadata(settings) as ends:
+        position = golden.position | {"log": open_alert_topic(settings, ends).id}
+    producer = Producer(quiet(settings.kafka.bootstrap_servers) | {"enable.idempotence": True})
+    for key, value in golden.records:
+        producer.produce(log, value, key)
+    assert producer.flush(30) == 0
+    metadata = msgspec.json.encode(position).decode()
+    offsets = [(log, position["offset"]), (settings.topics.subscriptions, 0)]
+    with _stage_group(job) as group:
+        group.commit(offsets=[TopicPartition(topic, 0, at, metadata) for topic, at in offsets], asynchronous=False)
+    job.subscribe(SUBSCRIPTIONS)
+    job.start()
+    _match(job, AFTER_RESTART)
+    job.run.advance(FIRST_MINUTE + 60)
+    return [_describe(alert) for alert in job.alerts()]
+
+
+def _describe(alert):
+    details, event = alert["alert"], alert["event"]
+    fields = alert["subscription"], details["status"], details["key"], alert["score"], alert["labels"]
+    return " ".join(map(str, (*fields, event["partition"], event["offset"], event["time"])))
+
+
+def _match(job, events):
+    for key, minute, value in events:
+        job.publish(0, {"k": key, "v": value}, FIRST_MINUTE + minute)
+    job.run.batch()
+    job.run.settle()
+
+
+def _stage_group(job):
+    return closing(Consumer(quiet(job.settings.kafka.bootstrap_servers) | {"group.id": group_of(job.settings, ALERTS)}))
+
+
+def _run_until_killed(job):
+    def kill_after_a_commit(place):
+        if place == "alerts.committed":
+            raise TocsinError("killed")
+
+    job.subscribe(SUBSCRIPTIONS)
+    job.start("job.max_matches_at_once=2")
+    with mock.patch.multiple(stage, MIN_SNAPSHOT_BYTES=0, MESSAGE_COST=100_000):
+        _match(job, IN_SNAPSHOT)
+    _match(job, DELIVERED)
+    job.run.advance(FIRST_MINUTE + 17)
+    job.run.settle()
+    with mock.patch.object(stage, "ALERTS_AT_ONCE", 5), mock.patch.object(failpoints, "reach", kill_after_a_commit):
+        try:
+            _match(job, PARTLY_DELIVERED)
+        except TocsinError:
+            job.close()
+
+
+def _read_log(job):
+    """Return the committed records. Transaction markers take offsets, so the position becomes an index."""
+    log, found = alert_topic_of(job.settings), []
+    with closing(CommittedReader(job.settings, [log], lambda record, _: found.append(record))) as reader:
+        goal = reader.ends()
+        wait_for(lambda: reader.poll(0.05) or reader.reached(goal), 40, "the log was not read")
+    with _stage_group(job) as group:
+        position = msgspec.json.decode(group.committed([TopicPartition(log, 0)], 30)[0].metadata)
+    assert position["snapshot"]
+    assert position["delivered"]
+    for field in ("offset", "start"):
+        position[field] = sum(record.offset() < position[field] for record in found)
+    return GoldenLog([(record.key(), record.value()) for record in found], position, [])
+
+
+def main():
+    file = DATA / f"{PREFIX}{VERSION}.json"
+    if file.exists() and "--again" not in sys.argv:
+        print(f"{file} exists; pass --again if that version is unreleased")
+        return 1
+    feed.TICK_SECONDS = 3600.0
+    with Broker() as broker, tempfile.TemporaryDirectory() as folder:
+        with closing(AlertingJob(broker.bootstrap_servers, Path(folder, "killed"))) as job:
+            _run_until_killed(job)
+            golden = _read_log(job)
+        with closing(AlertingJob(broker.bootstrap_servers, Path(folder, "resumed"))) as job:
+            golden.alerts = resume(job, golden)
+    file.write_bytes(msgspec.json.format(msgspec.json.encode(golden), indent=1) + b"\n")
+    print(f"wrote {file}: {len(golden.records)} records and {len(golden.alerts)} alerts")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
