@@ -18,7 +18,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from tocsin.index.logic.attribute_names import base_attribute, count_path, fields_prefix, is_computed, sole_name
-from tocsin.index.logic.flat_tree import flat_tree
+from tocsin.index.logic.flat_tree import conjuncts, flat_tree, iterate_tests
 from tocsin.schemas.expression import (
     SELF,
     And,
@@ -49,7 +49,7 @@ _NOT_MONOTONE = Not | NotIn | NotExists | Within | EqualsSet | RecordLeaf
 def flatten_elements(subscription: Subscription) -> Subscription:
     """Return an equivalent subscription in which every ``element`` that `can_flatten` accepts is rewritten."""
     expression = subscription.expression
-    if not any(type(node) in (Element, AtLeast) for node in flat_tree(expression).nodes):
+    if not any(type(leaf) is Element for leaf in iterate_tests(expression)):
         return subscription
     if subscription.mode == "all":
         expression = _rewrite(expression)
@@ -72,11 +72,6 @@ def can_flatten(leaf: Element) -> bool:
         if (name == SELF and reads_structure) or count_path(name) == SELF or fields_prefix(name) is not None:
             return False
     return not leaf.attribute.startswith("$")
-
-
-def conjuncts(expression: Expression) -> tuple[Expression, ...]:
-    """Return the arguments of an AND, or any other expression as the only one."""
-    return expression.args if isinstance(expression, And) else (expression,)
 
 
 def _rewrite_leaf(leaf: Expression) -> Expression:
@@ -132,16 +127,10 @@ def _is_monotone(part: Expression) -> bool:
 
 def _list_names(condition: Expression) -> Iterator[tuple[Expression, str]]:
     """Yield each leaf that reads the element itself, once with each of its base attributes."""
-    pending = [condition]
-    for node in pending:
-        if isinstance(node, And | Or | AtLeast):
-            pending += node.args
-        elif isinstance(node, Not):
-            pending.append(node.arg)
-        else:
-            for field in _NAME_FIELDS:
-                if (attribute := getattr(node, field, None)) is not None:
-                    yield node, base_attribute(attribute)
+    for leaf in iterate_tests(condition):
+        for field in _NAME_FIELDS:
+            if (attribute := getattr(leaf, field, None)) is not None:
+                yield leaf, base_attribute(attribute)
 
 
 def _rename(node: Expression, path: str) -> Expression:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import NamedTuple, TypeGuard
 
-from tocsin.schemas.expression import And, Expression, Leaf, Not, Or
+from tocsin.schemas.expression import And, AtLeast, Expression, Leaf, Not, Or
 
 
 class FlatTree(NamedTuple):
@@ -37,6 +38,23 @@ def flat_tree(expression: Expression) -> FlatTree:
         elif isinstance(node, Not):
             pending.append((node.arg, place))
     return FlatTree(nodes, parents)
+
+
+def iterate_tests(expression: Expression) -> Iterator[Leaf]:
+    """Yield the leaves that read the event, in no particular order. For an ``at_least``, those are in its arguments."""
+    pending = [expression]
+    for node in pending:
+        if isinstance(node, And | Or | AtLeast):
+            pending += node.args
+        elif isinstance(node, Not):
+            pending.append(node.arg)
+        else:
+            yield node
+
+
+def conjuncts(expression: Expression) -> tuple[Expression, ...]:
+    """Return the arguments of an AND, or any other expression as the only one."""
+    return expression.args if isinstance(expression, And) else (expression,)
 
 
 def is_leaf(node: Expression) -> TypeGuard[Leaf]:

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import numpy as np
 import pytest
 
-from tests.contract.support import expected, numbered, opened, rows
+from tests.contract.support import agree, expected, numbered, opened, rows
 from tests.fuzz.draw_records import EVENT_TIMES, PATHS, RecordDraw
 from tocsin import Matcher
 from tocsin.index.api.event_decoder import EventDecoder
@@ -86,4 +86,4 @@ def test_a_known_instant_does_not_decide_its_age(shape):
     ages = ("age(at) > 5", "age(at, 'days') in (0, 1)", "age(at) % 2 within (0)", "age(at) exists")
     population = numbered(parse_filter(shape.format(age)) for age in ages)
     events = [decode_event(b'{"at": "2026-05-01"}', time) for time in (None, *EVENT_TIMES)]
-    assert rows(opened(BlockEngine(), population), EventBlock.from_events(events)) == expected(population, events)
+    agree(BlockEngine(), population, events)

@@ -13,7 +13,7 @@ import msgspec
 import numpy as np
 import pytest
 
-from tests.contract.support import Row, block_engine, expected, numbered, rows
+from tests.contract.support import Row, agree, block_engine, expected, numbered, rows
 from tocsin.index.block.collect import collector, few
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.evaluation import sparse_events
@@ -132,6 +132,4 @@ def test_a_long_group_sees_the_predicates_of_side_indexes(text: str, is_negated:
     population = numbered([*shared, In("key", tuple(range(1, 9000)))])  # makes the key look selective
     records = [{"key": 0, "x": 1, "y": 1, "z": None, "o": 1}, {"key": 0}] * 2
     happened = [decode_event(msgspec.json.encode(record)) for record in records]
-    assert rows(BlockEngine(32).open(BlockEngine().build(population)), EventBlock.from_events(happened)) == expected(
-        population, happened
-    )
+    agree(BlockEngine(32), population, happened)

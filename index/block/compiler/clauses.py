@@ -17,7 +17,8 @@ from tocsin.index.block.format.layout import NO_LEAF, Int32s, Int64s
 from tocsin.index.block.predicates.vocabulary import ALWAYS, Vocabulary
 from tocsin.index.columns.slices import starts_of
 from tocsin.index.events.event_block import TIME_ATTRIBUTE
-from tocsin.index.logic.flat_elements import conjuncts, flatten_elements
+from tocsin.index.logic.flat_elements import flatten_elements
+from tocsin.index.logic.flat_tree import conjuncts
 from tocsin.index.logic.normal_form import FALSE, can_score
 from tocsin.index.logic.weighted_leaves import match_condition
 from tocsin.schemas.expression import And, Expression, In, Or, Range

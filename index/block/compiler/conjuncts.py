@@ -13,8 +13,9 @@ import msgspec
 
 from tocsin.index.block.compiler.nodes import Node
 from tocsin.index.logic.attribute_names import base_attribute
+from tocsin.index.logic.flat_tree import iterate_tests
 from tocsin.index.logic.normal_form import FALSE, TRUE, normalise
-from tocsin.schemas.expression import And, AtLeast, Expression, Not, Or
+from tocsin.schemas.expression import And, Expression
 
 CACHE_SIZE = 2**16
 """The maximum number of cached arguments. The cache is cleared when it is full."""
@@ -71,18 +72,6 @@ class ConjunctReader:
     def _add(self, key: bytes, expression: Expression) -> _Conjunct:
         if len(self._known) >= CACHE_SIZE:
             self._known.clear()
-        conjunct = self._known[key] = _Conjunct(_base_attributes(expression))
+        attributes = {base_attribute(leaf.attribute) for leaf in iterate_tests(expression)}  # type: ignore[union-attr]
+        conjunct = self._known[key] = _Conjunct(attributes)
         return conjunct
-
-
-def _base_attributes(expression: Expression) -> set[str]:
-    found, pending = set(), [expression]
-    while pending:
-        node = pending.pop()
-        if isinstance(node, And | Or | AtLeast):
-            pending += node.args
-        elif isinstance(node, Not):
-            pending.append(node.arg)
-        else:
-            found.add(base_attribute(node.attribute))
-    return found

@@ -21,8 +21,10 @@ from tocsin.index.contract.matches import Matches
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
 from tocsin.index.logic.attribute_names import sole_name
-from tocsin.index.logic.flat_elements import can_flatten, conjuncts
-from tocsin.schemas.expression import And, AtLeast, Element, Expression, In
+from tocsin.index.logic.flat_elements import can_flatten
+from tocsin.index.logic.flat_tree import conjuncts
+from tocsin.index.logic.reduction import unscored_in
+from tocsin.schemas.expression import And, AtLeast, Element, Expression
 from tocsin.schemas.records import Subscription
 
 
@@ -59,7 +61,7 @@ def element_arrays(
     only in the form of `tocsin.index.logic.flat_elements`.
     """
     place = {path: number for number, path in enumerate(paths)}
-    tests = [In(PATH, (path,), (0.0,)) for path in paths]
+    tests = [unscored_in(PATH, (path,)) for path in paths]
     groups, conditions = [], []
     for leaf in leaves:
         groups.append(2 * place[leaf.attribute] + (sole_name(leaf.attribute) in attributes and can_flatten(leaf)))

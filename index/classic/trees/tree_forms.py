@@ -14,6 +14,7 @@ from typing import NamedTuple
 from tocsin.index.classic.common.literals import LiteralReader, WeightedLiteral
 from tocsin.index.classic.common.unsupported import unsupported
 from tocsin.index.classic.kindex.postings import SLOTS
+from tocsin.index.logic.flat_tree import conjuncts
 from tocsin.index.logic.normal_form import normalise
 from tocsin.schemas.expression import And, Expression, Or
 from tocsin.schemas.records import Subscription
@@ -68,11 +69,10 @@ class TreeReader:
         if subscription.mode != "all":
             raise unsupported(self._engine, subscription, f"the mode {subscription.mode!r}")
         expression = subscription.expression if self._as_written else normalise(subscription.expression)
-        args = expression.args if isinstance(expression, And) else (expression,)
         if isinstance(expression, Or) and not expression.args:
             return Node(True, [Node(False)])  # never true, whatever the validity period
         with self.literals.rejecting_unsupported(subscription):
-            tree = self._tree(args, self.literals.validity(subscription))
+            tree = self._tree(conjuncts(expression), self.literals.validity(subscription))
         if any(len(item.literals) > SLOTS for item, _ in walk(tree) if isinstance(item, Conjunction)):
             raise unsupported(self._engine, subscription, f"an AND of more than {SLOTS:,} predicates")
         if self._as_written and not _alternates(tree):
