@@ -1,7 +1,7 @@
 """Lists what a release offers, one item per line, using only the import paths that the release has.
 
-``COMMIT.txt`` is the output of ``PYTHONPATH=src:. python path/to/surface.py`` in a checkout of that commit. The releases
-numbered 0.1.0 promised every name without an underscore. Later ones promise only the names that the manual describes.
+``COMMIT.txt`` is the output of ``PYTHONPATH=src:. python path/to/surface.py`` in a checkout of that commit.
+The releases numbered 0.1.0 promised every name without an underscore. Later ones promise those in the manual.
 """
 
 import ast
