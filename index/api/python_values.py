@@ -132,7 +132,25 @@ def _convert(value: Any) -> Any:
     for convert in (_convert_scalar, _convert_pandas, _convert_arrow, _convert_record):
         if (converted := convert(value)) is not NotImplemented:
             return converted
-    return list(value) if isinstance(value, list | tuple | set | frozenset) else NotImplemented
+    if isinstance(value, set | frozenset):  # sorted, because equal sets can iterate in different orders
+        is_uniform = set(map(type, value)) in ({str}, {int})
+        return sorted(value) if is_uniform else sorted(map(normalise, value), key=_sort_key)
+    return list(value) if isinstance(value, list | tuple) else NotImplemented
+
+
+def _sort_key(value: Any) -> tuple[int, Any]:
+    """Return a key that orders the results of `normalise`, whatever their types."""
+    if value is None or value != value:  # NaN becomes null
+        return 0, 0
+    if isinstance(value, int | float | Decimal):
+        return 1 if isinstance(value, bool) else 2, value
+    if isinstance(value, list):
+        return 3, list(map(_sort_key, value))
+    if (names := _field_names(value)) is not None:
+        value = {name: getattr(value, name, None) for name in names}
+    if isinstance(value, dict):
+        return 4, sorted((str(name), _sort_key(member)) for name, member in value.items())
+    return 5, str(bytes(value) if isinstance(value, memoryview) else value)
 
 
 def _convert_scalar(value: Any) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property, partial
 
 import numpy as np
@@ -19,6 +20,7 @@ from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
 from tocsin.index.events.lazy import LazySequence, take_items
 from tocsin.index.events.projection import EVERYTHING, Projection
 from tocsin.schemas.codecs.json_event import parse_document
+from tocsin.schemas.functions.structure import IndexedDocument
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Document, Event
 from tocsin.schemas.values import Value
@@ -107,6 +109,7 @@ class BlockBuilder:
             Takes the index of an event and its parsed JSON, and returns the event's document.
         """
         projection = self._projection
+        sources = LazySequence(len(rows), partial(self._read_document, rows, events, document))
         try:
             if self.is_regular:
                 entries, top = self._buffers[0].entries, self._buffers[0].scan.top
@@ -116,14 +119,14 @@ class BlockBuilder:
                     rows, TIME_ATTRIBUTE in projection, bool(projection.scanned_paths)
                 )
             else:
-                return EventBlock.from_events(list(events), default_top)
+                return replace(EventBlock.from_events(list(events), default_top), sources=sources)
             return encode_block(
                 entries,
                 top,
                 default_top,
                 time,
                 events=events,
-                sources=LazySequence(len(rows), partial(self._read_document, rows, events, document)),
+                sources=sources,
                 is_projected=not projection.is_complete,
                 prefixes=projection.prefixes,
                 paths=projection.scanned_paths,
@@ -157,9 +160,9 @@ class BlockBuilder:
         row = int(rows[index])
         is_scanned = self.is_regular or self.is_scanned[row]
         if not is_scanned or row in self._is_widened or self._scans[0][0] is not JSON_SCANNER:
-            return events[index].document()
+            return IndexedDocument(events[index].document())
         parsed = parse_document(self._values[row])
-        return parsed if document is None else document(index, parsed)
+        return IndexedDocument(parsed if document is None else document(index, parsed))
 
     def _rescan(
         self,

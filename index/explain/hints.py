@@ -29,7 +29,7 @@ from tocsin.schemas.expression import (
 )
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.functions.patterns import full_match
-from tocsin.schemas.functions.structure import element_events, fields_at, items_of, parents_of
+from tocsin.schemas.functions.structure import element_events, fields_at, is_array, items_of, parents_of
 from tocsin.schemas.records import Document, Event
 
 _TYPED_FORMS: Final = (
@@ -98,7 +98,7 @@ def _of_attribute(attribute: Attribute, document: Document, expects_object: bool
     name, fields = format_attribute(attribute), fields_at(document, attribute)
     if not fields:
         return _of_parents(attribute, document) or _envelope(attribute, document)
-    if "length" in functions and any(isinstance(field, list | tuple) for field in fields):
+    if "length" in functions and any(map(is_array, fields)):
         return f"{name} is an array, and length counts the characters of each item; count({name}) counts the items"
     for item in items_of(fields):
         for kind, value in _TYPED_FORMS if isinstance(item, dict) and not expects_object else ():
@@ -117,7 +117,7 @@ def _of_parents(name: str, document: Document) -> str | None:
             return hint
         step, _, rest = name[len(parent) + 1 :].partition(".")
         is_position = name[len(parent)] == "[" or step.isdecimal()
-        if is_position and any(isinstance(field, list | tuple) for field in fields_at(document, parent)):
+        if is_position and any(map(is_array, fields_at(document, parent))):
             remedy = format_attribute(f"{parent}.{rest}" if rest else parent)
             return f"{format_attribute(parent)} is an array, which has no positions; {remedy} tests all its elements"
     return None

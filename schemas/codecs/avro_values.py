@@ -20,6 +20,7 @@ from fastavro.read import LOGICAL_READERS
 
 from tocsin.schemas.codecs.scalars import bytes_value, decimal_value, float_value, timestamp_value
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.functions.structure import TwoValues
 from tocsin.schemas.values import Value
 
 Schema = dict[str, Any]
@@ -79,7 +80,7 @@ _CONVERSIONS: dict[tuple[str, str], Callable[..., Any]] = {
     ("long", "timestamp-millis"): lambda millis, *_: timestamp_value(millis * 1000),
     ("long", "timestamp-micros"): lambda micros, *_: timestamp_value(micros),
     # The integer stays, because stored filters may compare it.
-    ("long", "timestamp-nanos"): lambda nanos, *_: [timestamp_value(nanos, 9), nanos],
+    ("long", "timestamp-nanos"): lambda nanos, *_: TwoValues((timestamp_value(nanos, 9), nanos)),
 }
 """By underlying and logical type, a function of the underlying value, the writer's schema and the reader's."""
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.functions.structure import TwoValues
 from tocsin.schemas.limits import Limits, integer_range_error, name_too_long_error, reserved_name_error
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Value, distinct_values
 
@@ -69,13 +70,13 @@ def flatten_event(record: dict[str, Any], limits: Limits) -> tuple[dict[str, tup
 
 
 def widen(value: Any) -> Any:
-    """Replace each integer beyond 64 bits with a list of its digits and the nearest double."""
+    """Replace each integer beyond 64 bits with its two values: its digits and the nearest double."""
     if isinstance(value, dict):
         return {name: widen(member) for name, member in value.items()}
-    if isinstance(value, list):
+    if isinstance(value, list) and not isinstance(value, TwoValues):
         return [widen(element) for element in value]
     if isinstance(value, int) and not INT64_MIN <= value <= INT64_MAX:
-        return [str(value), float(max(-sys.float_info.max, min(value, sys.float_info.max)))]
+        return TwoValues((str(value), float(max(-sys.float_info.max, min(value, sys.float_info.max)))))
     return value
 
 

@@ -7,7 +7,6 @@ a dot counts as nesting: ``{"a.b": 1, "a.c": 2}`` has one object at ``a``.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from functools import lru_cache
 from typing import Any, Final
 
 from tocsin.schemas.expression import SELF
@@ -18,6 +17,15 @@ METADATA: Final = ("$key", "$headers", "$topic")
 """The attributes that come from a Kafka record rather than from its value."""
 
 _VALUE_TYPES: Final = (str, int, float)
+
+_MAX_SPLIT_NAME: Final = 1024
+"""`are_distinct` compares longer names as they are written, because splitting one takes quadratic time."""
+
+
+class TwoValues(list[Value]):
+    """One item of a record that gives its attribute two values, such as an integer beyond 64 bits. It is no array."""
+
+    __slots__ = ()
 
 
 class Paths:
@@ -31,42 +39,70 @@ class Paths:
         """Yield each field that is at one of the paths, as the path and the field's value, which may be an array."""
         paths, parents = self._paths, self._parents
         pending = [("", document)]
-        while pending:
-            prefix, fields = pending.pop()
-            implied: dict[str, dict[str, Any]] = {}
-            for key, value in (_join_dotted(fields) if "." in "".join(fields) else fields).items():
+        for prefix, fields in pending:
+            for key, value in _list_members(fields):
                 name = prefix + key
                 if name in paths:
                     yield name, value
                 if name in parents:
                     pending += [(name + ".", item) for item in items_of(value) if isinstance(item, dict)]
-                dot = key.find(".")
-                while dot >= 0:
-                    parent = prefix + key[:dot]
-                    if parent in paths:
-                        implied.setdefault(parent, {})[key[dot + 1 :]] = value
-                    dot = key.find(".", dot + 1) if parent in parents else -1
-            yield from implied.items()
 
 
-def _join_dotted(fields: Document) -> Document:
-    """Move each field ``a.b`` into the object ``a`` next to it, if there is one, so that both are one element."""
-    joined = {key: dict(value) if isinstance(value, dict) else value for key, value in fields.items()}
-    for key in fields:
-        parent, dot, rest = key.partition(".")
-        if dot and isinstance(joined.get(parent), dict) and rest not in joined[parent]:
-            joined[parent][rest] = joined.pop(key)
-    return joined
+class IndexedDocument(dict[str, Any]):
+    """A document that reads each of its objects at most once, however many paths `fields_at` is asked for."""
+
+    __slots__ = ("_members",)
+
+    def __init__(self, document: Document) -> None:
+        super().__init__(document)
+        self._members: dict[str, dict[str, list[Any]]] = {}
+
+    def find(self, path: str) -> list[Any]:
+        """Return the value of each field at a path."""
+        prefix, found = "", [self]
+        for name in path.split("."):
+            if prefix not in self._members:
+                self._members[prefix] = _group_members(item for item in items_of(found) if isinstance(item, dict))
+            if not (found := self._members[prefix].get(name, [])):
+                break
+            prefix += name + "."
+        return found
 
 
 def fields_at(document: Document, path: str) -> list[Any]:
-    """Return the value of each field at a path."""
-    return [value for _, value in _single(path).find(document)]
+    """Return the value of each field at a path, in a list that must not be changed."""
+    return (document if isinstance(document, IndexedDocument) else IndexedDocument(document)).find(path)
 
 
-@lru_cache(1024)
-def _single(path: str) -> Paths:
-    return Paths((path,))
+def _list_members(fields: Document) -> Iterable[tuple[str, Any]]:
+    """Return the members of an object under names without dots.
+
+    A field ``a.b`` moves into the object ``a`` next to it. If there is none, or that has a ``b`` already, the field
+    moves into a further member ``a``, which is an object that all such fields share.
+    """
+    if "." not in "".join(fields):
+        return fields.items()
+    plain = {key: value for key, value in fields.items() if "." not in key}
+    implied: dict[str, dict[str, Any]] = {}
+    for key, value in fields.items():
+        name, dot, rest = key.partition(".")
+        if not dot:
+            continue
+        if isinstance(plain.get(name), dict) and rest not in plain[name]:
+            if plain[name] is fields[name]:
+                plain[name] = dict(plain[name])
+            plain[name][rest] = value
+        else:
+            implied.setdefault(name, {})[rest] = value
+    return [*plain.items(), *implied.items()]
+
+
+def _group_members(objects: Iterable[Document]) -> dict[str, list[Any]]:
+    groups: dict[str, list[Any]] = {}
+    for fields in objects:
+        for name, value in _list_members(fields):
+            groups.setdefault(name, []).append(value)
+    return groups
 
 
 def parents_of(name: str) -> list[str]:
@@ -74,15 +110,20 @@ def parents_of(name: str) -> list[str]:
     return [name[:dot] for dot, character in enumerate(name) if character == "."] if "." in name else []
 
 
+def is_array(value: Any) -> bool:
+    """Return whether a part of a document is an array."""
+    return isinstance(value, (list, tuple)) and type(value) is not TwoValues
+
+
 def items_of(value: Any) -> list[Any]:
     """Return the items of an array, with nested arrays concatenated, or any other value as the only item."""
-    if not isinstance(value, list | tuple):
+    if not is_array(value):
         return [value]
     items: list[Any] = []
     pending: list[Any] = [value]
     while pending:
         item = pending.pop()
-        if isinstance(item, list | tuple):
+        if is_array(item):
             pending += reversed(item)
         else:
             items.append(item)
@@ -94,13 +135,13 @@ def elements_of(value: Any) -> Iterator[Document]:
     for item in items_of(value):
         if isinstance(item, dict):
             yield item
-        elif isinstance(item, _VALUE_TYPES):
+        elif isinstance(item, (*_VALUE_TYPES, TwoValues)):
             yield {SELF: item}
 
 
 def count_items(field: Any) -> int:
     """Return the length of an array, with its duplicates and nulls. Null has no items, and anything else is one."""
-    return len(field) if isinstance(field, list | tuple) else int(field is not None)
+    return len(field) if is_array(field) else int(field is not None)
 
 
 def are_distinct(fields: list[Any], others: list[Any]) -> bool:
@@ -108,19 +149,34 @@ def are_distinct(fields: list[Any], others: list[Any]) -> bool:
 
     Arrays are compared in order, and objects by name. A field that is null equals a missing one, and NaN equals NaN.
     """
-    pending: list[tuple[Any, Any]] = [([a for a in fields if a is not None], [b for b in others if b is not None])]
+    pending: list[tuple[Any, Any]] = [(_drop_nulls(fields), _drop_nulls(others))]
     while pending:
         a, b = pending.pop()
         if isinstance(a, _VALUE_TYPES) and isinstance(b, _VALUE_TYPES):
             if not same_value(a, b) and (a == a or b == b):
                 return True
         elif isinstance(a, dict) and isinstance(b, dict):
-            pending += [(a.get(name), b.get(name)) for name in a.keys() | b.keys()]
-        elif isinstance(a, list | tuple) and isinstance(b, list | tuple) and len(a) == len(b):
+            pending += _pair_members(a, b)
+        elif isinstance(a, (list, tuple)) and isinstance(b, (list, tuple)):
+            if len(a) != len(b) or is_array(a) != is_array(b):
+                return True
             pending += zip(a, b, strict=True)
         elif a is not None or b is not None:
             return True
     return False
+
+
+def _pair_members(a: Document, b: Document) -> list[tuple[Any, Any]]:
+    """Return what two objects have under each name."""
+    names = a.keys() | b.keys()
+    if "." not in "".join(names) or max(map(len, names)) > _MAX_SPLIT_NAME:
+        return [(a.get(name), b.get(name)) for name in names]
+    left, right = _group_members([a]), _group_members([b])
+    return [(_drop_nulls(left.get(name, [])), _drop_nulls(right.get(name, []))) for name in left.keys() | right.keys()]
+
+
+def _drop_nulls(fields: list[Any]) -> list[Any]:
+    return [field for field in fields if field is not None]
 
 
 def attributes_of(element: Document) -> dict[str, tuple[Value, ...]]:
@@ -134,6 +190,8 @@ def attributes_of(element: Document) -> dict[str, tuple[Value, ...]]:
                     found.setdefault(prefix + key, []).append(item)
                 elif isinstance(item, dict):
                     pending.append((f"{prefix}{key}.", item))
+                elif isinstance(item, TwoValues):
+                    found.setdefault(prefix + key, []).extend(item)
     return {
         name: (values[0],) if len(values) == 1 else distinct_values(values)
         for name, values in found.items()

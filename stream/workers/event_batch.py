@@ -34,6 +34,7 @@ from tocsin.stream.workers.record_headers import (
     copied_headers,
     is_metadata,
     is_opaque_cloud_event,
+    metadata_fields,
     metadata_of,
     replace_metadata,
     with_metadata,
@@ -116,7 +117,7 @@ def decode_batch(task: MatchTask, batch: pa.RecordBatch, projection: Projection,
         builder.add_attributes(rows[scanned], [metadata_of(*origins[index]) for index in scanned.tolist()])
         extended = LazySequence(len(rows), lambda index: with_metadata(events[index], *origins[index]))
         block = builder.build(
-            rows, extended, time, task.top, lambda index, body: replace_metadata(body, metadata_of(*origins[index]))
+            rows, extended, time, task.top, lambda index, body: replace_metadata(body, metadata_fields(*origins[index]))
         )
     else:
         block = builder.build(rows, events, time, task.top)

@@ -84,31 +84,43 @@ class BatchHeaders:
         return counts
 
 
+def metadata_fields(topic: str, key: bytes | None, headers: Headers) -> dict[str, Any]:
+    """Return ``$topic``, ``$key`` and ``$headers`` as the fields of a document. A repeated header is an array."""
+    fields: dict[str, Any] = {TOPIC: topic} if key is None else {TOPIC: topic, KEY: bytes_value(key)}
+    if named := _group_headers(headers):
+        fields[HEADERS] = {name: values[0] if len(values) == 1 else values for name, values in named.items()}
+    return fields
+
+
 def metadata_of(topic: str, key: bytes | None, headers: Headers) -> Metadata:
     """Return the attributes ``$topic``, ``$key`` and ``$headers.<name>`` of a record."""
     metadata: Metadata = {TOPIC: (topic,)}
     if key is not None:
         metadata[KEY] = (bytes_value(key),)
-    for header, raw in headers:
-        if raw is not None:
-            name, value = f"{HEADERS}.{header}", bytes_value(raw)
-            known = metadata.get(name, ())
-            metadata[name] = known if value in known else (*known, value)
+    for name, values in _group_headers(headers).items():
+        metadata[f"{HEADERS}.{name}"] = (values[0],) if len(values) == 1 else tuple(dict.fromkeys(values))
     return metadata
 
 
+def _group_headers(headers: Headers) -> dict[str, list[str]]:
+    named: dict[str, list[str]] = {}
+    for name, raw in headers:
+        if raw is not None:
+            named.setdefault(name, []).append(bytes_value(raw))
+    return named
+
+
 def with_metadata(event: Event, topic: str, key: bytes | None, headers: Headers) -> Event:
-    """Return an event with the attributes of `metadata_of`."""
-    metadata = metadata_of(topic, key, headers)
+    """Return an event with the attributes of `metadata_of`, and with the `metadata_fields` in its document."""
     return msgspec.structs.replace(
         event,
-        attributes=replace_metadata(event.attributes, metadata),
+        attributes=replace_metadata(event.attributes, metadata_of(topic, key, headers)),
         weights=replace_metadata(event.weights, {}),
-        source=lambda: replace_metadata(event.document(), metadata),
+        source=lambda: replace_metadata(event.document(), metadata_fields(topic, key, headers)),
     )
 
 
-def replace_metadata(fields: Mapping[str, Any], metadata: Metadata) -> dict[str, Any]:
+def replace_metadata(fields: Mapping[str, Any], metadata: dict[str, Any]) -> dict[str, Any]:
     """Add metadata to the fields of a body. Fields with such names are dropped, so that none can pose as a header."""
     return {name: value for name, value in fields.items() if name >= "%" or not is_metadata(name)} | metadata
 

@@ -67,7 +67,7 @@ def mixes_spellings(value: Any) -> bool:
     if not isinstance(value, dict):
         return False
     overlaps = any(
-        "." in name or other.count(".") > 1 or not isinstance(field, dict) or other[len(name) + 1 :] in field
+        not isinstance(field, dict) or other[len(name) + 1 :] in field
         for name, field in value.items()
         for other in value
         if other.startswith(f"{name}.")

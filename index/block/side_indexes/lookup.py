@@ -142,6 +142,8 @@ class SideIndexes:
     ----------
     evaluators
         At least one for each kind of record predicate that the segment has.
+    differences
+        The entry of `Plan.differences` that each evaluator of a ``distinct`` predicate decides, by its index.
     """
 
     def __init__(self, parts: Parts, open_: Open) -> None:
@@ -157,6 +159,7 @@ class SideIndexes:
             self.evaluators.append(ComparisonTests(plan.comparisons).evaluator)
         if plan.texts:
             self.evaluators.append(ProximityTests(parts_below(parts, "near"), plan.texts, open_).evaluator)
+        self.differences = dict(enumerate(plan.differences, len(self.evaluators)))
         self.evaluators += [_of_difference(*difference) for difference in plan.differences]
         if paths := frozenset([*plan.nulls, *plan.objects]):  # the kernel finds them if the structure is known
             run = on_candidates(partial(_find_nulls_and_objects, plan, Paths(paths)))

@@ -38,7 +38,7 @@ class DerivedAttributes:
     counted
         The path of each evaluator of ``count(path)``, by its number. A kernel stands in for it if there are nodes.
     families
-        All that derive from a plain attribute.
+        The variants and the counts, which need no call of an evaluator. Event statistics always cover them.
     """
 
     def __init__(self, names: Sequence[str]) -> None:
@@ -56,7 +56,6 @@ class DerivedAttributes:
                     self.variants.append((derivation.base, sum(steps), ordinal))
                 else:
                     others[name] = ordinal
-        self.families = families([*others, *(names[ordinal] for _, _, ordinal in self.variants)])
         evaluated = families(others)
         self.evaluators = [_of_family(family, others) for family in evaluated]
         self.counted = {
@@ -64,6 +63,8 @@ class DerivedAttributes:
             for number, family in enumerate(evaluated)
             if family.function == COUNT and (path := count_path(family.names[0])) is not None
         }
+        counts = [evaluated[number].names[0] for number in self.counted]
+        self.families = families([*counts, *(names[ordinal] for _, _, ordinal in self.variants)])
         if of_fields:
             self.evaluators.append(_of_fields(of_fields))
 
@@ -96,11 +97,9 @@ def _ordinals_of(family: Family, ordinals: Mapping[str, int]) -> Int32s:
 
 
 def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s, results: Results) -> None:
-    """Use the columns of the whole block if most events need them, because other segments can share those.
-
-    Counts are the exception: the other events may have theirs from the kernel, and must not get them twice.
-    """
-    if family.function != COUNT and (family in block.columns or 2 * len(events) > block.size):
+    """Use the columns of the whole block if most events need them, because other segments can share those."""
+    block.used_families.append((family,))
+    if family in block.columns or 2 * len(events) > block.size:
         _add_columns(family, ordinals, block, None, results)
     else:
         _add_columns(family, ordinals, block.select(events), events, results)

@@ -22,6 +22,7 @@ from tocsin.index.block.side_indexes.lookup import SideIndexes
 from tocsin.index.block.translation.count_triggers import add_count_triggers
 from tocsin.index.block.translation.counts import TALLY
 from tocsin.index.block.translation.derived import FOLD, LOWER, DerivedAttributes
+from tocsin.index.block.translation.documents import DocumentTests
 from tocsin.index.block.translation.guards import CHEAP, OPAQUE, Guards, derive_guards
 from tocsin.index.block.translation.string_tests import NEEDLES, PATTERNS, StringTables, StringTests
 from tocsin.index.columns.terms import Dictionary, DictionaryArrays, bytes_value
@@ -142,6 +143,8 @@ class SegmentTables:
     ----------
     evaluators
         Those that Python calls, by number.
+    documents
+        Stands in for the evaluators of counts and differences, if there are any, for events of unknown structure.
     projection
         What a block should have. It leaves out the prefixes of guarded evaluators, which fetch them for candidates.
     reads_documents
@@ -156,6 +159,7 @@ class SegmentTables:
         derived = DerivedAttributes(names)
         self.families, self.has_derived = derived.families, bool(derived.variants or derived.evaluators)
         self.evaluators = [*add_count_triggers(derived.evaluators, names, parts), *(side.evaluators if side else ())]
+        differences = {len(derived.evaluators) + n: one for n, one in (side.differences if side else {}).items()}
         nulls, objects = (side.plan.nulls, side.plan.objects) if side else ({}, {})
         bases = [base for base, _, _ in derived.variants]
         triggers = [name for evaluator in self.evaluators for name in evaluator.triggers or ()]
@@ -182,6 +186,9 @@ class SegmentTables:
         counts = np.full((2, count), -1, np.int32)
         for number, path in derived.counted.items():
             counts[:, number] = ordinal[path], ordinal[self.evaluators[number].attributes[0]]
+        self.documents = (
+            DocumentTests(derived.counted, counts[1], differences) if derived.counted or differences else None
+        )
 
         variants = [(ordinal[base], steps, attribute) for base, steps, attribute in derived.variants]
         variant_start, variant_steps, variant_attribute = _by_first(variants, len(every), 2)

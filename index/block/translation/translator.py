@@ -51,14 +51,17 @@ class Translator:
         if count := translated.size.item(REQUESTS):
             event, evaluator = translated.request_event[:count].astype("int64"), translated.request_evaluator[:count]
             results = _Results(self._segment, self._scratch, translation)
+            if (documents := self._segment.documents) is not None:
+                rest = documents.serve(block, block.paths is self._covering, event, evaluator, results)
+                event, evaluator = event[rest], evaluator[rest]
             for number, events in _group_requests(evaluator, event):
                 self._segment.evaluators[number].run(block, events, results)
 
 
 def _group_requests(evaluator: Int32s, event: Int64s) -> list[tuple[int, Int64s]]:
     """Return the evaluators in ascending order, each with its events in their given order."""
-    if len(evaluator) == 1:
-        return [(evaluator.item(), event)]
+    if len(evaluator) <= 1:
+        return [(evaluator.item(), event)] if len(evaluator) else []
     order = evaluator.argsort(kind="stable")
     evaluator, event = evaluator[order], event[order]
     cuts = [0, *((evaluator[1:] != evaluator[:-1]).nonzero()[0] + 1).tolist(), len(event)]

@@ -304,3 +304,24 @@ def test_a_table_of_subscriptions_has_policies_as_structs_or_json_text():
         assert [matcher.get(id_).alert for id_ in "012"] == policies
     with pytest.raises(ValidationError, match="use an object"):
         matcher.add_many(texts.assign(alert="10m"))
+
+
+@pytest.mark.parametrize(
+    "items",
+    [
+        [0, 8, 16],
+        [0, 8.0, Decimal(16), Decimal("0.5"), None, "a", b"a", MINUTE, np.int64(32), True],
+        [(n, "a") for n in range(50)],
+        [frozenset({0, 8 * n}) for n in range(50)],
+        [DataStop("a", n) for n in range(50)],
+        [Stop("a", n) for n in range(50)],
+    ],
+    ids=["integers", "mixed", "tuples", "sets", "dataclasses", "named tuples"],
+)
+def test_equal_sets_are_not_distinct(items):
+    matcher = Matcher()
+    matcher.add("changed", "a is distinct from field(b)")
+    backwards = items[::-1]
+    assert not matcher.match({"a": set(items), "b": frozenset(backwards)})
+    assert not matcher.match({"a": DataStop("a", set(items)), "b": DataStop("a", set(backwards))})
+    assert matcher.match({"a": set(items), "b": set(items[1:])})
