@@ -20,6 +20,7 @@ from tocsin.index.classic.trees.tree_scan import TreeScan
 from tocsin.index.contract.engine import Engine
 from tocsin.index.keywords.engine import KEYWORD_ENGINES
 from tocsin.index.ranked.engine import RANKED_ENGINES
+from tocsin.index.segments.deletions import read_deletions
 from tocsin.index.segments.manifest import SegmentEntry
 from tocsin.index.segments.segment import Segment
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -64,8 +65,8 @@ def engine_named(name: str) -> Engine:
 
 def check_segment_engine(
     directory: AnyPath | IndexDirectory, segments: Iterable[SegmentEntry], name: str, given: str = "job.engine"
-) -> None:
-    """Check that the named engine built all segments of an index version.
+) -> list[str]:
+    """Check that the named engine built all segments of an index version. Return their `Segment.warnings`.
 
     Parameters
     ----------
@@ -85,6 +86,7 @@ def check_segment_engine(
     DamagedFile
         A segment file is missing or truncated, or its metadata is corrupt.
     """
+    warnings: list[str] = []
     for entry in segments:
         segment = Segment.open(directory, entry.segment.name)
         if segment.engine != name:
@@ -93,3 +95,7 @@ def check_segment_engine(
                 f"{given} is {name!r}. Set it to {segment.engine!r}, or remove the index directory to rebuild the "
                 "index from the subscriptions topic."
             )
+        if segment.split is not None and entry.alive:
+            dead = read_deletions(IndexDirectory.of(directory), entry)
+            warnings += segment.warnings(dead)
+    return warnings

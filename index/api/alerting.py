@@ -47,6 +47,7 @@ class MatcherAlerts:
         self._state = AlertState(memory_bytes)
         self._tracker = ChangeTracker()
         self._followed: Snapshot | None = None
+        self._changes: dict[bytes, list[Subscription]] = {}
 
     @property
     def state(self) -> AlertState:
@@ -63,12 +64,19 @@ class MatcherAlerts:
             self.state.update(*tracker.compare(segments, self.state))
             self._tracker, self._followed = tracker, snapshot
 
-    def reset_replaced(self, subscriptions: Iterable[Subscription]) -> None:
-        """Discard the state of those subscriptions whose policy changes, even if it changes back before any event."""
+    def note_replaced(self, subscriptions: Iterable[Subscription]) -> None:
+        """Remember the new versions that change a policy, for `reset_replaced`."""
         for new in subscriptions if len(self.state) else ():
             old = self.state.get(new.id.encode())
             if old is not None and (new.alert is None or old.policy != encode_policy(new.alert)):
-                self.state.update((), [old.id])
+                self._changes.setdefault(old.id, []).append(new)
+
+    def reset_replaced(self, rejected: Iterable[Subscription]) -> None:
+        """Discard the state of each policy that an accepted version changed, even if a later one changed it back."""
+        if self._changes:
+            ignored = set(map(id, rejected))
+            self.state.update((), [id_ for id_, versions in self._changes.items() if set(map(id, versions)) - ignored])
+            self._changes = {}
 
     def notify(
         self, snapshot: Snapshot, decoder: EventDecoder, texts: Sequence[bytes], times: Int64s, top: int, stops: bool

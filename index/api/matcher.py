@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import warnings
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Any, Self
@@ -15,7 +16,7 @@ from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput, SubscriptionInput
 from tocsin.index.api.event_decoder import EventDecoder
-from tocsin.index.api.memory_index import MemoryIndex
+from tocsin.index.api.memory_index import MemoryIndex, Rejection
 from tocsin.index.api.oracle_search import Outcome, match_with_oracle
 from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader, save_index
@@ -173,7 +174,7 @@ class Matcher:
         record = self._validate(given)
         with delay_fork(), self._lock:
             self._index.put([record])
-            self._alerts.reset_replaced([record])
+            self._alerts.note_replaced([record])
 
     def add_many(
         self, subscriptions: Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]] | Table
@@ -201,7 +202,7 @@ class Matcher:
                 raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
         with delay_fork(), self._lock:
             self._index.put(valid)
-            self._alerts.reset_replaced(valid)
+            self._alerts.note_replaced(valid)
 
     def remove(self, id: str) -> bool:
         """Remove a subscription and return whether it existed."""
@@ -383,7 +384,20 @@ class Matcher:
 
     def _snapshot(self) -> Snapshot:
         self._check_analyser()
-        return self._index.snapshot()
+        snapshot, failures = self._index.snapshot(), self._index.failures
+        self._alerts.reset_replaced(
+            s for failure in failures if isinstance(failure, Rejection) for s in failure.versions
+        )
+        while failures:
+            if isinstance(failure := failures.popleft(), Rejection):
+                self._report_rejection(failure.versions[0].id, failure.error)
+            else:
+                warnings.warn(failure, RuntimeWarning, stacklevel=1)
+        return snapshot
+
+    def _report_rejection(self, id_: str, error: ValidationError) -> None:
+        message = f"subscription {id_!r:.80} was rejected, and any previous version stays in effect: {error}"
+        warnings.warn(message, RuntimeWarning, stacklevel=1)
 
     def _check_analyser(self) -> None:
         if analyser() != self._analyser:

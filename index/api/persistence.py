@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
 
 import msgspec
 
@@ -14,6 +17,7 @@ from tocsin.index.engines import ENGINES, engine_named
 from tocsin.index.indexing.garbage import collect
 from tocsin.index.search.deferred import DeferringEngine
 from tocsin.index.search.reader import IndexReader, LiveSegment, Snapshot
+from tocsin.index.segments.building import IN_EFFECT
 from tocsin.index.segments.deletions import write_deletions
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry, VersionTaken, latest, latest_version, publish
 from tocsin.index.segments.segment import write_segment
@@ -130,7 +134,9 @@ def _damage_explained() -> Iterator[None]:
 def _write(layout: IndexDirectory, live: LiveSegment, engine: Engine, base: Manifest) -> SegmentEntry:
     info = live.segment.info
     if info.shard:  # a saved index has one shard, and a segment's file records its shard
-        return SegmentEntry(write_segment(layout, engine, live_subscriptions(live)))
+        warn = partial(warnings.warn, category=RuntimeWarning, stacklevel=1)
+        options = replace(IN_EFFECT, suspects=live.segment.direct(live.dead), warn=warn)
+        return SegmentEntry(write_segment(layout, engine, live_subscriptions(live), options=options))
     if all(entry.segment != info for entry in base.segments):
         files.write_new(layout.segment(info.name), [live.segment.file.raw.data])
     return write_deletions(layout, info, live.dead)

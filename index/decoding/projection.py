@@ -6,8 +6,11 @@ from functools import lru_cache
 from weakref import WeakKeyDictionary
 
 from tocsin.index.block.matcher import BlockMatcher
+from tocsin.index.contract.engine import SegmentMatcher
 from tocsin.index.events.projection import EVERYTHING, Projection
+from tocsin.index.search.direct import DirectMatcher
 from tocsin.index.search.reader import LiveSegment, Snapshot
+from tocsin.index.search.split import SplitMatcher
 
 __all__ = ["EVERYTHING", "Projection", "projection_of"]
 
@@ -29,7 +32,13 @@ def _shared(projection: Projection) -> Projection:
 
 
 def _of_segment(live: LiveSegment) -> Projection:
-    if not isinstance(live.matcher, BlockMatcher):
-        return EVERYTHING
-    keys = live.segment.rows.key_shapes.attributes
-    return Projection.union([live.matcher.projection, Projection(keys)]) if keys else live.matcher.projection
+    projection, keys = _of_matcher(live.matcher), live.segment.rows.key_shapes.attributes
+    return Projection.union([projection, Projection(keys)]) if keys and projection is not EVERYTHING else projection
+
+
+def _of_matcher(matcher: SegmentMatcher) -> Projection:
+    if isinstance(matcher, BlockMatcher):
+        return matcher.projection
+    if isinstance(matcher, SplitMatcher):
+        return Projection.union(_of_matcher(member.matcher) for member in matcher.members)
+    return Projection() if isinstance(matcher, DirectMatcher) else EVERYTHING

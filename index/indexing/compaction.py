@@ -16,6 +16,7 @@ from tocsin.index.indexing.garbage import SUPERSEDED_SECONDS, UNPUBLISHED_SECOND
 from tocsin.index.indexing.merge import merge
 from tocsin.index.indexing.merge_policy import MergePlan, SegmentStat
 from tocsin.index.segments import statistics_store
+from tocsin.index.segments.building import Warn, log_warning
 from tocsin.index.segments.manifest import SegmentEntry, latest
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
 from tocsin.schemas.errors import TocsinError
@@ -62,12 +63,12 @@ def _stat(entry: SegmentEntry) -> SegmentStat:
     return SegmentStat(segment.name, segment.count, entry.dead_count, segment.shard, segment.outdated, segment.alerts)
 
 
-def compact(directory: AnyPath | IndexDirectory, engine: Engine) -> list[int]:
+def compact(directory: AnyPath | IndexDirectory, engine: Engine, warn: Warn = log_warning) -> list[int]:
     """Run merges until none is due or another process wins them all. Return the versions that were published."""
     published: list[int] = []
     _fold(directory)
     while plans := due_merges(directory):
-        versions = [version for plan in plans if (version := merge(directory, plan, engine)) is not None]
+        versions = [version for plan in plans if (version := merge(directory, plan, engine, warn)) is not None]
         if not versions:
             break
         published += versions
@@ -82,6 +83,7 @@ def watch(
     superseded: float = SUPERSEDED_SECONDS,
     unpublished: float = UNPUBLISHED_SECONDS,
     merged: Callable[[float], None] = lambda _: None,
+    warn: Warn = log_warning,
 ) -> None:
     """Run merges as they become due, fold statistics and collect garbage, until ``stopped`` returns True.
 
@@ -99,6 +101,8 @@ def watch(
         See `tocsin.index.indexing.garbage.collect`.
     merged
         Called on the merging thread with the duration in seconds of each published merge.
+    warn
+        See `tocsin.index.indexing.merge.merge`.
     """
     running: dict[Future[int | None], MergePlan] = {}
     collected = folded = time.monotonic()
@@ -108,7 +112,7 @@ def watch(
                 del running[future]
                 future.result()
             for plan in startable_merges(directory, list(running.values())):
-                running[pool.submit(_merge, directory, plan, engine, merged)] = plan
+                running[pool.submit(_merge, directory, plan, engine, merged, warn)] = plan
             if time.monotonic() - folded >= FOLD_SECONDS:
                 _fold(directory)
                 folded = time.monotonic()
@@ -121,10 +125,14 @@ def watch(
 
 
 def _merge(
-    directory: AnyPath | IndexDirectory, plan: MergePlan, engine: Engine, merged: Callable[[float], None]
+    directory: AnyPath | IndexDirectory,
+    plan: MergePlan,
+    engine: Engine,
+    merged: Callable[[float], None],
+    warn: Warn,
 ) -> int | None:
     started = time.perf_counter()
-    version = merge(directory, plan, engine)
+    version = merge(directory, plan, engine, warn)
     if version is not None:
         merged(time.perf_counter() - started)
     return version

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 import numpy.typing as npt
@@ -15,6 +15,7 @@ from tocsin.index.indexing.apply_deletes import discard
 from tocsin.index.indexing.merge_policy import MergePlan
 from tocsin.index.search.merged_matches import merged_order
 from tocsin.index.segments import statistics_store
+from tocsin.index.segments.building import IN_EFFECT, Warn, log_warning
 from tocsin.index.segments.deletions import Ordinals, read_deletions, write_deletions
 from tocsin.index.segments.manifest import Manifest, SegmentEntry, VersionTaken, latest, publish
 from tocsin.index.segments.segment import Segment, SegmentInfo, StoredSubscriptions, write_rows
@@ -42,7 +43,7 @@ class MergeResult:
     places: list[Int64s]
 
 
-def merge(directory: AnyPath | IndexDirectory, plan: MergePlan, engine: Engine) -> int | None:
+def merge(directory: AnyPath | IndexDirectory, plan: MergePlan, engine: Engine, warn: Warn = log_warning) -> int | None:
     """Run one merge. Return the published version, or None if a concurrent merge took one of the inputs.
 
     1. Read the latest manifest. Return None if an input is no longer listed.
@@ -59,13 +60,15 @@ def merge(directory: AnyPath | IndexDirectory, plan: MergePlan, engine: Engine) 
         The segments to merge. Those with live subscriptions must belong to the same shard.
     engine
         The engine that builds the merged segment. It may differ from the engines of the inputs.
+    warn
+        Told of each subscription that the engine newly fails for. It stays in effect and is evaluated directly.
 
     Raises
     ------
     DamagedFile
         An input is damaged. All of its checksums are verified before it is copied.
     TocsinError
-        The index was built with a different analyser.
+        The index was built with a different analyser, or the engine fails for everything.
     """
     layout = IndexDirectory.of(directory)
     base = latest(layout)
@@ -73,7 +76,7 @@ def merge(directory: AnyPath | IndexDirectory, plan: MergePlan, engine: Engine) 
     inputs = _input_entries(base, plan)
     if inputs is None:
         return None
-    merged = _write(layout, inputs, engine)
+    merged = _write(layout, inputs, engine, warn)
     following = _commit(layout, plan, merged)
     if merged.info is not None and not (following and _lists_segment(following, merged.info)):
         files.remove(layout.segment(merged.info.name))
@@ -86,26 +89,24 @@ def _input_entries(manifest: Manifest, plan: MergePlan) -> list[SegmentEntry] | 
     return [entries[name] for name in plan.inputs] if entries.keys() >= set(plan.inputs) else None
 
 
-def _write(layout: IndexDirectory, inputs: Sequence[SegmentEntry], engine: Engine) -> MergeResult:
+def _write(layout: IndexDirectory, inputs: Sequence[SegmentEntry], engine: Engine, warn: Warn) -> MergeResult:
     alive = [_live_ordinals(layout, entry) for entry in inputs]
     bounds = np.cumsum([0, *map(len, alive)])
     if bounds[-1] == 0:
         return MergeResult(None, alive, [np.zeros(0, np.int64) for _ in inputs])
     [shard] = {entry.segment.shard for entry, kept in zip(inputs, alive, strict=True) if len(kept)}
-    rows = StoredSubscriptions.concatenate(
-        [
-            _select_rows(_checked_rows(layout, entry), kept)
-            for entry, kept in zip(inputs, alive, strict=True)
-            if len(kept)
-        ]
-    )
+    opened = [(_open_checked(layout, entry), kept) for entry, kept in zip(inputs, alive, strict=True) if len(kept)]
+    rows = StoredSubscriptions.concatenate([_select_rows(segment.rows, kept) for segment, kept in opened])
+    suspects = {id_ for segment, _ in opened for id_ in segment.direct()}
+    del opened  # unmaps the inputs before the build
     # Merge by id, reusing the match merger with a single event, no top-k limit and equal scores.
     starts = np.column_stack([bounds[:-1], bounds[1:]])
     order = merged_order(starts, np.zeros(len(rows), np.int64), rows.ids, np.zeros(1, np.int32))
     rows = rows.take(order)
     with no_garbage_collection():
         subscriptions = rows.subscriptions()
-    info = write_rows(layout, engine, subscriptions, rows, statistics_store.read_total(layout), shard)
+    options = replace(IN_EFFECT, suspects=suspects, warn=warn)
+    info = write_rows(layout, engine, subscriptions, rows, statistics_store.read_total(layout), shard, options)
     place = np.empty(len(order), np.int64)
     place[order] = np.arange(len(order))
     return MergeResult(info, alive, np.split(place, bounds[1:-1]))
@@ -164,8 +165,8 @@ def _select_rows(rows: StoredSubscriptions, ordinals: Ordinals) -> StoredSubscri
     return rows if len(ordinals) == len(rows) else rows.take(ordinals)
 
 
-def _checked_rows(layout: IndexDirectory, entry: SegmentEntry) -> StoredSubscriptions:
+def _open_checked(layout: IndexDirectory, entry: SegmentEntry) -> Segment:
     """Open an input and verify it in full, because a merge would otherwise give corrupt data a valid checksum."""
     segment = Segment.open(layout, entry.segment.name, whole=True)
     segment.expect(entry.segment)
-    return segment.rows
+    return segment

@@ -20,6 +20,7 @@ from tocsin.index.jit.locks import synchronized
 from tocsin.index.search.block_slices import match_in_slices
 from tocsin.index.search.merged_matches import MergedMatches, merge_matches
 from tocsin.index.search.segment_columns import SegmentColumns
+from tocsin.index.search.split import open_matcher
 from tocsin.index.segments.deletions import Ordinals, read_deletions
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry, read_manifest
 from tocsin.index.segments.segment import NO_LABELS, MatchFields, Segment
@@ -260,7 +261,7 @@ class IndexReader:
             return before
         if before is None:
             segment = self._cache.get(entry)
-            matcher = self._engine(segment).open(segment.parts)
+            matcher = open_matcher(self._engine(segment), segment)
         else:
             segment, matcher = before.segment, before.matcher
             segment.expect(entry.segment)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,9 +10,11 @@ import msgspec
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.contract.engine import Engine, EstimatingEngine, Parts
+from tocsin.index.contract.engine import Engine, Parts
 from tocsin.index.observed.statistics import EventStatistics, decode, encode
+from tocsin.index.segments.building import NEW, BuildOptions, build
 from tocsin.index.segments.record_metadata import metadata_note
+from tocsin.index.segments.split import ENGINE_SUFFIX, Split, arrays_below
 from tocsin.index.segments.stored_subscriptions import (
     NO_LABELS,
     Body,
@@ -102,9 +104,11 @@ class Segment:
     rows
         The stored fields of the subscriptions.
     parts
-        The engine's arrays.
+        The engine's arrays; empty if the segment is split.
     file
         The underlying file.
+    split
+        The layout of a segment that the engine could not build as one index.
     """
 
     info: SegmentInfo
@@ -112,6 +116,16 @@ class Segment:
     rows: StoredSubscriptions
     parts: Parts
     file: ArrayFile
+    split: Split | None = None
+
+    def direct(self, deleted: Container[object] = ()) -> dict[str, str]:
+        """Return the ids that are evaluated directly, each with the reason, except for the ``deleted`` ordinals."""
+        reasons = {} if self.split is None else self.split.direct
+        return {self.rows.ids[k].decode(): reason for k, reason in reasons.items() if k not in deleted}
+
+    def warnings(self, deleted: Container[object] = ()) -> list[str]:
+        """Describe what the engine failed to build, except for the ``deleted`` ordinals."""
+        return [] if self.split is None else self.split.describe(self.direct(deleted))
 
     @property
     def statistics(self) -> EventStatistics | None:
@@ -133,19 +147,19 @@ class Segment:
         )
 
     @classmethod
-    def build(cls, engine: Engine, subscriptions: Iterable[Subscription]) -> Segment:
-        """Build a segment in memory from at least one subscription; the ids must be distinct."""
+    def build(cls, engine: Engine, subscriptions: Iterable[Subscription], options: BuildOptions = NEW) -> Segment:
+        """Build a segment in memory. The arguments and errors are those of `write_segment`."""
         ordered = sorted(subscriptions, key=lambda s: s.id)
-        arrays = _build_arrays(engine, ordered, StoredSubscriptions.of(ordered), None)
-        return cls._from_file(files.unique_name(), pack_arrays(KIND, _notes(engine, 0), arrays))
+        notes, arrays = _build_content(engine, ordered, StoredSubscriptions.of(ordered), None, 0, options)
+        return cls._from_file(files.unique_name(), pack_arrays(KIND, notes, arrays))
 
     @classmethod
     def _from_file(cls, name: str, file: ArrayFile) -> Segment:
         rows = read_rows(file)
-        parts = {n.removeprefix("engine/"): array for n, array in file.arrays.items() if n.startswith("engine/")}
         shard, word_rules = int(file.notes.get(SHARD, 0)), int(file.notes.get(WORD_RULES, 1))
         info = SegmentInfo(name, file.bytes, len(rows), file.checksum, shard, word_rules, rows.policies is not None)
-        return cls(info, file.notes["engine"], rows, parts, file)
+        engine = file.notes["engine"].removesuffix(ENGINE_SUFFIX)
+        return cls(info, engine, rows, arrays_below(file.arrays, "engine/"), file, Split.from_arrays(file.arrays))
 
     def expect(self, wanted: SegmentInfo) -> None:
         """Raise `DamagedFile` unless this is exactly the file that the manifest describes."""
@@ -160,7 +174,11 @@ def split_by_policy(subscriptions: Sequence[Subscription]) -> list[list[Subscrip
 
 
 def write_segment(
-    directory: AnyPath | IndexDirectory, engine: Engine, subscriptions: Sequence[Subscription], shard: int = 0
+    directory: AnyPath | IndexDirectory,
+    engine: Engine,
+    subscriptions: Sequence[Subscription],
+    shard: int = 0,
+    options: BuildOptions = NEW,
 ) -> SegmentInfo:
     """Build a segment and write its file. Readers do not see it until a manifest lists it.
 
@@ -174,14 +192,19 @@ def write_segment(
         At least one subscription, with distinct ids, in any order. Either all have alert policies or none.
     shard
         The shard that all of the ids belong to.
+    options
+        Tells which subscriptions are in effect. Those are evaluated directly if the engine fails for them.
 
     Raises
     ------
-    tocsin.schemas.errors.ValidationError
-        The engine does not support one of the subscriptions.
+    tocsin.index.segments.building.BuildRejection
+        The engine does not support, or fails for, subscriptions that are not in effect. This is a ``ValidationError``.
+    tocsin.index.segments.building.EngineFailure
+        The engine fails for everything.
     """
     ordered = sorted(subscriptions, key=lambda s: s.id)
-    return write_rows(directory, engine, ordered, StoredSubscriptions.of(ordered), shard=shard)
+    rows = StoredSubscriptions.of(options.track(ordered, 0))
+    return write_rows(directory, engine, ordered, rows, shard=shard, options=options)
 
 
 def write_rows(
@@ -191,6 +214,7 @@ def write_rows(
     rows: StoredSubscriptions,
     statistics: EventStatistics | None = None,
     shard: int = 0,
+    options: BuildOptions = NEW,
 ) -> SegmentInfo:
     """Write a segment from subscriptions and their already encoded columns, both sorted by distinct id.
 
@@ -201,25 +225,27 @@ def write_rows(
     layout = IndexDirectory.of(directory)
     layout.create()
     name = files.unique_name()
-    arrays = _build_arrays(engine, subscriptions, rows, statistics)
-    notes = _notes(engine, shard) | metadata_note(rows.bodies, rows.policies)
+    notes, arrays = _build_content(engine, subscriptions, rows, statistics, shard, options)
+    notes |= metadata_note(rows.bodies, rows.policies)
     length, checksum = write_arrays(layout.segment(name), KIND, notes, arrays)
     return SegmentInfo(name, length, len(rows), checksum, shard, REVISION, rows.policies is not None)
 
 
-def _notes(engine: Engine, shard: int) -> dict[str, str]:
-    return {"engine": engine.name, WORD_RULES: str(REVISION)} | ({SHARD: str(shard)} if shard else {})
-
-
-def _build_arrays(
-    engine: Engine, subscriptions: Sequence[Subscription], rows: StoredSubscriptions, statistics: EventStatistics | None
-) -> dict[str, npt.NDArray[Any]]:
-    """Return all arrays of a segment, by name."""
-    if statistics is not None and statistics.events and isinstance(engine, EstimatingEngine):
-        parts = engine.build(subscriptions, statistics)
+def _build_content(
+    engine: Engine,
+    subscriptions: Sequence[Subscription],
+    rows: StoredSubscriptions,
+    statistics: EventStatistics | None,
+    shard: int,
+    options: BuildOptions,
+) -> tuple[dict[str, str], dict[str, npt.NDArray[Any]]]:
+    """Return the notes and the arrays of a segment."""
+    content, statistics = build(engine, subscriptions, statistics, options)
+    if isinstance(content, Split):
+        name, arrays = engine.name + ENGINE_SUFFIX, content.to_arrays()
     else:
-        parts, statistics = engine.build(subscriptions), None
-    arrays = {f"engine/{part}": array for part, array in parts.items()}
+        name, arrays = engine.name, {f"engine/{part}": array for part, array in content.items()}
     if statistics is not None and len(rows) >= STATISTICS_FROM:
         arrays[STATISTICS] = np.frombuffer(encode(statistics), np.uint8)
-    return arrays | to_arrays(rows)
+    notes = {"engine": name, WORD_RULES: str(REVISION)} | ({SHARD: str(shard)} if shard else {})
+    return notes, arrays | to_arrays(rows)

@@ -13,6 +13,8 @@ import subprocess
 import sys
 import threading
 from collections.abc import Sequence
+from functools import partial
+from typing import TextIO
 
 from tocsin.index.indexing.compaction import compact, watch
 from tocsin.index.indexing.garbage import collect
@@ -25,6 +27,9 @@ from tocsin.schemas.functions.texts import ANALYSERS, set_analyser
 
 DAMAGED = 65
 """Exit code for a damaged file, which a retry cannot fix. Other errors exit with 1."""
+
+WARNING = "warning: "
+"""Starts the lines of ``--report`` that are not durations."""
 
 
 def lower_priority() -> None:
@@ -52,9 +57,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
         check_segment_engine(options.directory, latest(options.directory).segments, options.engine, "--engine")
         if options.watch:
             merged = _print_seconds if options.report else lambda _: None
-            watch(options.directory, engine, options.every, lambda: False, merged=merged)
+            warn = partial(_print_warning, sys.stdout if options.report else sys.stderr)
+            watch(options.directory, engine, options.every, lambda: False, merged=merged, warn=warn)
         else:
-            compact(options.directory, engine)
+            compact(options.directory, engine, partial(_print_warning, sys.stderr))
             collect(options.directory)
     except TocsinError as error:
         print(error, file=sys.stderr)
@@ -77,7 +83,9 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--watch", action="store_true", help="keep merging until the process is stopped")
     parser.add_argument("--every", type=float, default=1.0, metavar="SECONDS", help="polling interval (default: 1.0)")
     parser.add_argument(
-        "--report", action="store_true", help="with --watch, print each merge's duration in seconds, one per line"
+        "--report",
+        action="store_true",
+        help="with --watch, print each merge's duration in seconds and its warnings, one per line",
     )
     parser.add_argument(
         "--with-parent",
@@ -93,6 +101,11 @@ def _parser() -> argparse.ArgumentParser:
 def _print_seconds(seconds: float) -> None:
     sys.stdout.write(f"{seconds:.6f}\n")
     sys.stdout.flush()
+
+
+def _print_warning(output: TextIO, warning: str) -> None:
+    output.write(f"{WARNING}{warning}\n")
+    output.flush()
 
 
 if __name__ == "__main__":

@@ -24,10 +24,24 @@ FIELDS = (*CONDITIONS, "dialect", "priority", "mode", "threshold", "not_before",
 _decode_body = msgspec.json.Decoder(dict[str, Any]).decode
 
 
+class _RowsMatcher(Matcher):
+    """A matcher that treats a row which the engine fails to build like an invalid row."""
+
+    def __init__(self, limits: Limits, on_error: ErrorHandler | None) -> None:
+        super().__init__(limits=limits)
+        self._on_error = on_error
+
+    def _report_rejection(self, id_: str, error: ValidationError) -> None:
+        named = ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path)
+        if self._on_error is None:
+            raise named
+        self._on_error(id_, named)
+
+
 def build_matcher(subscriptions: DataFrame, limits: Limits, on_error: ErrorHandler | None) -> Matcher:
     """Return a matcher with the valid rows. The arguments and errors are those of `tocsin.spark.match`."""
     _check_columns(subscriptions)
-    matcher, seen = Matcher(limits=limits), set[str]()
+    matcher, seen = _RowsMatcher(limits, on_error), set[str]()
     for id_, body in _rows(subscriptions):
         if id_ and id_ in seen:  # rows have no order, so none of them is the latest
             raise TocsinError(f"several subscriptions have the id {id_!r:.80}; keep one row for each id")

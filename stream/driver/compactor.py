@@ -12,6 +12,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import IO, NamedTuple
 
+from tocsin.index.tools.compaction_process import WARNING
+from tocsin.stream.common.wording import LogFunction
+
 STOP_SECONDS = 5.0
 
 FIRST_PAUSE, LONGEST_PAUSE = 1.0, 60.0
@@ -41,6 +44,8 @@ class Compactor:
         The job's engine and analyser.
     merged
         Called from a background thread with the duration of each merge in seconds.
+    log
+        Called from that thread with each warning of a merge.
     """
 
     def __init__(
@@ -50,9 +55,11 @@ class Compactor:
         engine: str = "block",
         analyser: str = "words",
         merged: Callable[[float], None] = lambda _: None,
+        log: LogFunction = lambda _: None,
     ) -> None:
         self._output = output
         self._merged = merged
+        self._log = log
         # Pass our id explicitly: this process could die before the child has looked up its parent.
         parent = str(os.getpid())
         # -P: never import from the working directory.
@@ -107,8 +114,11 @@ class Compactor:
         threading.Thread(target=self._listen, args=(self._process.stdout,), name="merges", daemon=True).start()
 
     def _listen(self, merges: IO[bytes]) -> None:
-        """Forward the merge durations that the process prints, until it exits."""
+        """Forward the merge durations and warnings that the process prints, until it exits."""
         with merges:
             for line in merges:
-                self._has_merged = True
-                self._merged(float(line))
+                if (text := line.decode(errors="replace").rstrip()).startswith(WARNING):
+                    self._log(text)
+                else:
+                    self._has_merged = True
+                    self._merged(float(text))

@@ -240,7 +240,8 @@ class Job:
 
     def _compactor(self) -> Compactor:
         engine, analyser = self._settings.job.engine, self._settings.matching.analyser
-        return Compactor(self._place.address, self._output_file, engine, analyser, self._instruments.merged)
+        merged, log = self._instruments.merged, self._reporter.log
+        return Compactor(self._place.address, self._output_file, engine, analyser, merged, log)
 
     def _watch(
         self,

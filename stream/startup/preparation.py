@@ -126,7 +126,8 @@ class Preparation:
         index, source = self.place.address, topics.subscriptions
         manifest = latest(index)
         check_index(index, manifest, source, self.ends.beginnings(source.topic), self.ends.of(source.topic))
-        check_segment_engine(index, manifest.segments, self.settings.job.engine)
+        for warning in check_segment_engine(index, manifest.segments, self.settings.job.engine):
+            self.say(f"warning: {warning}")
         check_analyser(index, manifest)
         check_shards(index, manifest, self.settings.job.shards)
         bind(self.checkpoint, index, topics.all_events, index_is_new=manifest.version == 0)

@@ -78,7 +78,7 @@ class StateLoader:
             store.status.reconciled &= manifest.version > 0
         maintenance = Maintenance(end, lambda: self.ends.of(self.source.topic), self._state_end, retention_seconds)
         barrier = Barrier(lambda: self.ends.of_all_records(self.source.topic))
-        state = SubscriptionState(store, changelog, writer, maintenance, barrier)
+        state = SubscriptionState(store, changelog, writer, maintenance, barrier, self.log)
         if not store.status.reconciled:
             state.maintain(manifest.absorbed)
         return state

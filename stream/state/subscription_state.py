@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 import msgspec
@@ -13,12 +13,14 @@ import pyarrow as pa
 
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import IndexWriter
+from tocsin.index.segments.building import IN_EFFECT
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import DeadLetter, Subscription
 from tocsin.stream.commit import failpoints
 from tocsin.stream.common.offsets import Offsets, at_least, covers
+from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.resolver import Resolver
@@ -62,6 +64,8 @@ class SubscriptionState:
         None disables `maintain`.
     barrier
         Holds events back while an atomic transaction is partly indexed.
+    log
+        Told of restored subscriptions that the engine fails to build.
     """
 
     def __init__(
@@ -71,10 +75,12 @@ class SubscriptionState:
         writer: IndexWriter,
         maintenance: Maintenance | None = None,
         barrier: Barrier | None = None,
+        log: LogFunction = lambda _: None,
     ) -> None:
         self._store = store
         self._changelog = changelog
         self._writer = writer
+        self._log = log
         self._maintenance = maintenance
         self._horizon: Offsets | None = None
         self._horizon_at = 0.0
@@ -107,7 +113,8 @@ class SubscriptionState:
             self._advance(end)
             letters = self._changelog.flush()
         failpoints.reach("subscriptions.recorded")
-        parts = [*resolution.parts, *indexer.write_shards(task, -1, restored)]
+        options = replace(IN_EFFECT, warn=lambda warning: self._log(f"warning: {warning}"))
+        parts = [*resolution.parts, *indexer.write_shards(task, -1, restored, options)]
         segments = [part.segment for part in parts if part.segment is not None]
         excluded = {part.segment.name: resolution.excluded[part.partition] for part in parts if part.segment}
         return self._writer.publish(segments, resolution.removed, end, excluded), letters

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
-from typing import cast
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any, cast
 
 import msgspec
 import pyarrow as pa
@@ -14,9 +14,10 @@ from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.contract.engine import Engine, SelectiveEngine
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import SegmentInfo, write_segment
+from tocsin.index.segments.building import IN_EFFECT, BuildOptions, BuildRejection, find_build_error
 from tocsin.index.segments.segment import split_by_policy
 from tocsin.index.segments.shards import shard_numbers
-from tocsin.schemas.codecs.json_codec import decode_id, encode_subscription
+from tocsin.schemas.codecs.json_codec import decode_id
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.schemas.limits import NO_LIMITS
@@ -25,9 +26,10 @@ from tocsin.schemas.validation.output_topic import check_topic_permitted
 from tocsin.stream.common.arrow_columns import to_list
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.kafka.partitioners import PartitionCheck
-from tocsin.stream.workers import pieces, rows, spool
+from tocsin.stream.workers import rows, spool
+from tocsin.stream.workers.changes import Changes, Position
 from tocsin.stream.workers.decoding import Decoding, subscription_decoder
-from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, encode_entry, merge, supersedes, write_entry
+from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, write_entry
 from tocsin.stream.workers.record_headers import BatchHeaders
 from tocsin.stream.workers.rows import Kind
 
@@ -74,7 +76,8 @@ partition_decoder = msgspec.msgpack.Decoder(IndexedPartition)
 def index_records(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
     """Index one partition of a micro-batch, keeping the valid record with the highest offset for each id.
 
-    An invalid record becomes a dead letter and leaves the id's previous version in effect.
+    A record that is invalid, or that the engine fails to build, becomes a dead letter and leaves the id's
+    previous version in effect.
 
     Parameters
     ----------
@@ -99,15 +102,11 @@ def index_records(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterato
 
 
 def write_shards(
-    task: IndexTask, partition: int, latest: Mapping[str, Subscription | None]
+    task: IndexTask, partition: int, latest: Mapping[str, Subscription | None], options: BuildOptions = IN_EFFECT
 ) -> Iterator[IndexedPartition]:
-    """Write each shard's subscriptions to segments. An id that maps to None is to be deleted."""
-    engine = engine_named(task.engine)
+    """Write subscriptions that were accepted earlier, by shard. An id that maps to None is to be deleted."""
     for shard, ids in enumerate(_ids_by_shard(latest, task.shards)):
-        live = [subscription for id_ in ids if (subscription := latest[id_]) is not None]
-        segments = [write_segment(task.index, engine, group, shard) for group in split_by_policy(live)]
-        yield IndexedPartition(partition, next(iter(segments), None), [id_ for id_ in ids if latest[id_] is None])
-        yield from (IndexedPartition(partition, segment, []) for segment in segments[1:])
+        yield from _write_shard(task, partition, shard, {id_: latest[id_] for id_ in ids}, options)
 
 
 def check_engine(engine: Engine, subscription: Subscription) -> Subscription:
@@ -117,50 +116,60 @@ def check_engine(engine: Engine, subscription: Subscription) -> Subscription:
     return subscription
 
 
-@dataclass
-class _Changes:
-    """A task's state: each id's entry, still without its record, and its latest subscription (None for a tombstone)."""
-
-    entries: dict[str, Entry] = field(default_factory=dict)
-    latest: dict[str, Subscription | None] = field(default_factory=dict)
-    counts: rows.Counts = field(default_factory=rows.Counts)
-    partition: int = -1
-    atomic: bool = False
-
-    def add(self, id_: str, entry: Entry, subscription: Subscription | None = None) -> None:
-        """Add the entry of one record, with its subscription if it is a write."""
-        old = self.entries.get(id_)
-        if entry.partition >= 0 and (old is None or supersedes(entry, old)):
-            self.latest[id_] = subscription
-        self.entries[id_] = entry if old is None else merge(old, entry)
-
-    def as_rows(self) -> Iterator[pa.RecordBatch]:
-        """Yield the entries with their records, in pieces of bounded size."""
-        keys, values, size = list[bytes](), list[bytes](), 0
-        for id_, entry in self.entries.items():
-            subscription = self.latest.get(id_)
-            record = None if subscription is None else encode_subscription(subscription)
-            key = id_.encode()
-            value = encode_entry(Entry(entry.read, entry.partition, entry.offset, entry.timestamp, record))
-            keys.append(key)
-            values.append(value)
-            size += len(key) + len(value)
-            if size >= pieces.BYTES_AT_ONCE:
-                yield rows.record_batch(Kind.CHANGE, keys, values)
-                keys, values, size = [], [], 0
-        if keys:
-            yield rows.record_batch(Kind.CHANGE, keys, values)
-
-
 def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-    changes = _Changes()
+    changes = Changes()
     yield from spool.spill(task.spool, (row for batch in batches for row in _read_batch(task, batch, changes)))
     if not changes.counts.records:
         return
-    for part in write_shards(task, changes.partition, changes.latest):
+    errors: dict[Position, ValidationError] = {}
+    parts = [
+        part
+        for shard, ids in enumerate(_ids_by_shard(changes.latest, task.shards))
+        for part in _write_accepted(task, shard, ids, changes, errors)
+    ]
+    yield from spool.spill(task.spool, _report_failed_builds(task, changes, errors))
+    for part in parts:
         yield rows.struct_row(Kind.SEGMENT, msgspec.structs.replace(part, atomic=changes.atomic))
     yield from spool.spill(task.spool, changes.as_rows())
     yield rows.struct_row(Kind.COUNTS, changes.counts)
+
+
+def _write_accepted(
+    task: IndexTask, shard: int, ids: Sequence[str], changes: Changes, errors: dict[Position, ValidationError]
+) -> list[IndexedPartition]:
+    """Write a shard's segments. A write that the engine fails to build moves from ``changes`` to ``errors``."""
+    find_error = partial(find_build_error, engine_named(task.engine))
+    while True:  # each rejection removes a write
+        latest = {id_: changes.latest[id_] for id_ in ids if id_ in changes.latest}
+        try:
+            return _write_shard(task, changes.partition, shard, latest, BuildOptions())
+        except BuildRejection as rejection:
+            for id_, error in rejection.errors.items():
+                errors |= changes.reject(id_, error, find_error)
+
+
+def _write_shard(
+    task: IndexTask, partition: int, shard: int, latest: Mapping[str, Subscription | None], options: BuildOptions
+) -> list[IndexedPartition]:
+    engine = engine_named(task.engine)
+    live = [subscription for subscription in latest.values() if subscription is not None]
+    removed = [id_ for id_, subscription in latest.items() if subscription is None]
+    segments = [write_segment(task.index, engine, group, shard, options) for group in split_by_policy(live)]
+    first = IndexedPartition(partition, next(iter(segments), None), removed)
+    return [first, *(IndexedPartition(partition, segment, []) for segment in segments[1:])]
+
+
+def _report_failed_builds(
+    task: IndexTask, changes: Changes, errors: Mapping[Position, ValidationError]
+) -> Iterator[pa.RecordBatch]:
+    """Yield the dead letters of the records at the given positions."""
+    for batch in changes.batches if errors else ():
+        letters = [
+            DeadLetter(key, value, error.code, str(error), task.topic, partition, offset)
+            for key, value, partition, offset in zip(*_columns(batch), strict=True)
+            if (error := errors.get((partition, offset))) is not None
+        ]
+        yield from _letter_rows(task, letters, changes.counts)
 
 
 def _ids_by_shard(ids: Iterable[str], shards: int) -> list[list[str]]:
@@ -175,11 +184,11 @@ def _ids_by_shard(ids: Iterable[str], shards: int) -> list[list[str]]:
     return found
 
 
-def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> Iterator[pa.RecordBatch]:
+def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: Changes) -> Iterator[pa.RecordBatch]:
     """Decode a batch into ``changes`` and yield its dead letters."""
     decode, engine = subscription_decoder(task.decoding.of_topic(task.topic)), engine_named(task.engine)
-    letters, reread = list[DeadLetter](), list[DeadLetter]()
-    columns = [to_list(batch.column(name)) for name in ("key", "value", "partition", "offset")]
+    letters: list[DeadLetter] = []
+    columns = _columns(batch)
     timestamps = batch.column("millis").to_pylist() if "millis" in batch.column_names else [-1] * batch.num_rows
     for key, value, partition, offset, timestamp in zip(*columns, timestamps, strict=True):
         id_ = None
@@ -194,21 +203,31 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: _Changes) -> It
             if task.alerts_unavailable and subscription is not None and subscription.alert is not None:
                 raise ValidationError("alert.unavailable", task.alerts_unavailable, "$.alert")
         except ValidationError as error:
-            letter = DeadLetter(key, value, error.code, str(error), task.topic, partition, offset)
-            if offset >= task.committed.get(partition, 0):
-                letters.append(letter)
-            elif id_ is not None:
-                reread.append(letter)
+            if id_ is not None or offset >= task.committed.get(partition, 0):
+                letters.append(DeadLetter(key, value, error.code, str(error), task.topic, partition, offset))
             if id_ is not None:
                 changes.add(id_, Entry({partition: offset}))
         else:
             changes.add(id_, write_entry(partition, offset, timestamp), subscription)
     changes.counts.records += batch.num_rows
-    changes.counts.dead_letters += len(letters)
+    changes.batches.append(batch)
     changes.atomic = changes.atomic or bool(BatchHeaders(batch).values_of(ATOMIC_HEADER))
     changes.partition = max(changes.partition, *columns[2], -1)
-    if letters:
-        yield rows.dead_letter_rows(letters)
+    yield from _letter_rows(task, letters, changes.counts)
+
+
+def _columns(batch: pa.RecordBatch) -> list[list[Any]]:
+    return [to_list(batch.column(name)) for name in ("key", "value", "partition", "offset")]
+
+
+def _letter_rows(task: IndexTask, letters: Sequence[DeadLetter], counts: rows.Counts) -> Iterator[pa.RecordBatch]:
+    """Yield and count the dead letters of new records, and yield the others for the driver to decide."""
+    new, reread = list[DeadLetter](), list[DeadLetter]()
+    for letter in letters:
+        (new if letter.offset >= task.committed.get(letter.partition, 0) else reread).append(letter)
+    counts.dead_letters += len(new)
+    if new:
+        yield rows.dead_letter_rows(new)
     if reread:
         values = [msgspec.msgpack.encode(letter) for letter in reread]
         yield rows.record_batch(Kind.REREAD_DEAD_LETTER, [letter.key for letter in reread], values)

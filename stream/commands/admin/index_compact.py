@@ -9,7 +9,7 @@ import typer
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.open_index import IndexOption, progress_bar, resolve_version
-from tocsin.stream.commands.support.options import ConfigOption, SetOption, lower_priority
+from tocsin.stream.commands.support.options import ConfigOption, SetOption, lower_priority, print_warning
 from tocsin.stream.common.console import console
 from tocsin.stream.common.wording import format_count
 
@@ -47,7 +47,7 @@ def index_compact(
     check_segment_engine(directory, before.segments, settings.job.engine)
 
     def run_merge(plan: MergePlan) -> bool:
-        return merge(directory, plan, engine) is not None
+        return merge(directory, plan, engine, print_warning) is not None
 
     if everything:
         _merge_all(directory, run_merge)

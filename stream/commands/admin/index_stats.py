@@ -58,14 +58,17 @@ def index_stats(
 
     observed = read_total(settings.job.index_dir)
     known, found = sizes(snapshot), _contents(snapshot, limit, sample, summarise_subscriptions)
+    direct = {id_: why for live in snapshot.segments for id_, why in live.segment.direct(live.dead).items()}
     if json:
-        _print_json(known, parts(snapshot), found, observed, limit)
+        _print_json(known, parts(snapshot), found, observed, limit, direct)
         return
     shown = console()
     _print_sizes(shown, known)
     _print_parts(shown, parts(snapshot), known, limit)
     _print_observed(shown, observed, limit)
     _print_contents(shown, known, found)
+    if direct:
+        _print_direct(shown, direct, limit)
 
 
 def _contents(snapshot: Snapshot, limit: int, sample: int | None, contents: Any) -> SubscriptionSummary:
@@ -177,8 +180,26 @@ def _print_unindexed(shown: Console, found: SubscriptionSummary) -> None:
     show_table(shown, table)
 
 
+def _print_direct(shown: Console, direct: dict[str, str], limit: int) -> None:
+    from rich.text import Text
+
+    table = _table(f"evaluated directly: {len(direct):,}", "reason")
+    for column in table.columns:
+        column.justify = "left"
+        column.overflow = "fold"
+    for id_ in sorted(direct)[:limit]:
+        table.add_row(Text(_truncate(id_)), Text(printable(direct[id_])))
+    shown.print()
+    show_table(shown, table)
+
+
 def _print_json(
-    known: Sizes, parts: list[PartSize], found: SubscriptionSummary, observed: EventStatistics, limit: int
+    known: Sizes,
+    parts: list[PartSize],
+    found: SubscriptionSummary,
+    observed: EventStatistics,
+    limit: int,
+    direct: dict[str, str],
 ) -> None:
     import msgspec
 
@@ -205,6 +226,7 @@ def _print_json(
         "frequent": [{"filter": format_leaf(entry.leaf), "share": entry.share} for entry in frequent(observed, limit)],
         "always": found.always,
         "offenders": always,
+        "direct": [{"subscription": id_, "reason": reason} for id_, reason in sorted(direct.items())],
         "costliest": [
             {
                 "subscription": subscription.id,

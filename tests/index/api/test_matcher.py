@@ -75,7 +75,9 @@ def test_interleaving_adds_and_matches_does_not_rebuild_large_segments(monkeypat
     matcher.add_many((f"old{n}", f"n = {n}") for n in range(3000))
     assert len(matcher) == 3000
     sizes, build = [], Segment.build
-    monkeypatch.setattr(Segment, "build", lambda engine, some: sizes.append(len(some)) or build(engine, some))
+    monkeypatch.setattr(
+        Segment, "build", lambda engine, some, *rest: sizes.append(len(some)) or build(engine, some, *rest)
+    )
     for n in range(40):
         matcher.add(f"new{n}", f"n = {n}")
         matcher.remove(f"old{n}")

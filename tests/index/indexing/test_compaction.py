@@ -89,7 +89,7 @@ def test_compact_continues_until_nothing_is_due_or_another_process_wins(
         rounds = [[one, two], [three], []]
         outcomes = dict(zip(plans, versions_of_plans, strict=True))
         monkeypatch.setattr(compaction, "due_merges", lambda _, rounds=rounds: rounds.pop(0))
-        monkeypatch.setattr(compaction, "merge", lambda _, plan, engine, outcomes=outcomes: outcomes[plan])
+        monkeypatch.setattr(compaction, "merge", lambda _, plan, engine, warn, outcomes=outcomes: outcomes[plan])
         assert compact(tmp_path, OracleEngine()) == expected
         assert len(rounds) == (versions_of_plans[2] is None), "after a lost race the winner continues"
 
@@ -135,7 +135,7 @@ def test_a_merge_that_fails_ends_the_watch_and_one_that_is_published_is_timed(
 def test_a_merge_that_lost_a_race_is_not_timed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(compaction, "merge", lambda *_: None)
     timed: list[float] = []
-    assert compaction._merge(tmp_path, MergePlan(("a",)), OracleEngine(), timed.append) is None
+    assert compaction._merge(tmp_path, MergePlan(("a",)), OracleEngine(), timed.append, print) is None
     assert timed == []
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
+from tests.support.failing_builds import fail_builds
 from tests.support.stream.index_commands import lines, records, tocsin
 from tocsin import Matcher
 from tocsin.index.events.event_block import EventBlock
@@ -25,6 +26,17 @@ def test_index_stats_shows_sizes_predicates_and_unindexed_subscriptions(index: P
     assert plain["offenders"][0]["subscription"] == "not-ua"
     assert {"filter": "origin = 'JFK'", "subscriptions": 3} in plain["common"]
     assert plain["parts"]["bodies"] > 0
+
+
+def test_compact_and_stats_name_a_subscription_that_the_engine_fails_to_build(index, tmp_path, monkeypatch):
+    own = shutil.copytree(index, tmp_path / "index")
+    fail_builds(monkeypatch, lambda group: any(subscription.id == "not-ua" for subscription in group))
+    result = tocsin(own, "index", "compact", "--all")
+    assert result.returncode == 0
+    assert "subscription 'not-ua' stays in effect" in result.stderr
+    assert lines(tocsin(own, "index", "stats"))[-1].startswith("not-ua\tthe engine 'block' failed")
+    (plain,) = records(tocsin(own, "index", "stats", "--json"))
+    assert (plain["subscriptions"], [entry["subscription"] for entry in plain["direct"]]) == (6, ["not-ua"])
 
 
 def test_index_stats_shows_event_statistics(index: Path, tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ from pyspark.sql import functions as sf
 
 import tocsin
 from tests.e2e.oracle import answer, as_subscriptions
+from tests.support.failing_builds import fail_builds
 from tocsin.spark import match
 
 PAGE = Path(__file__).parents[3] / "docs" / "dataframes.md"
@@ -108,6 +109,16 @@ def test_subscription_columns_are_record_fields_and_invalid_rows_are_reported(sp
     assert errors["3"].code == "filter.syntax"
     always = ("2", 1.0, {})
     assert [row.matches for row in result.collect()] == [[("1", 3.0, {"desk": "ops"}), always], [always], [always]]
+
+
+def test_a_row_that_the_engine_fails_to_build_is_invalid(spark, monkeypatch):
+    fail_builds(monkeypatch, lambda group: any(subscription.id == "1" for subscription in group))
+    subscriptions, errors = spark.range(3).selectExpr("id", "'id >= 0' AS filter"), {}
+    with pytest.raises(tocsin.ValidationError, match="subscription '1'"):
+        match(spark.range(1), subscriptions)
+    [row] = match(spark.range(1), subscriptions, on_error=errors.__setitem__).collect()
+    assert [found.id for found in row.matches] == ["0", "2"]
+    assert {id_: error.code for id_, error in errors.items()} == {"1": "engine.failed"}
 
 
 def test_policies_are_validated_but_not_applied_and_cause_a_warning(spark, tmp_path):

@@ -86,3 +86,12 @@ def test_backoff_resets_after_a_merge_or_a_minute_of_uptime(clock: Clock, watche
     one.keep_running()
     wait_for(lambda: one._has_merged, 30)
     assert until_it_ends(one).pause == 1, "it has merged something"
+
+
+def test_warnings_of_merges_reach_the_log(tmp_path):
+    logged, merged = [], []
+    process = Compactor(tmp_path / "index", tmp_path / "output", merged=merged.append, log=logged.append)
+    process._command = [sys.executable, "-c", f"print('warning: subscription x'); {MERGES}"]
+    with process:
+        wait_for(lambda: merged, 30)
+    assert (logged, merged) == (["warning: subscription x"], [0.5])

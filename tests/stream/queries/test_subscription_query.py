@@ -8,14 +8,18 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeAlias, cast
 
+import msgspec
 import pyarrow as pa
 import pytest
 
+from tests.support.failing_builds import fail_builds
 from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.search.reader import IndexReader
 from tocsin.index.segments.manifest import latest_version
+from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.records import DeadLetter
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.queries.subscription_query import SubscriptionBatches
@@ -109,3 +113,31 @@ def test_a_replay_reads_no_records_if_they_are_indexed_and_committed(tmp_path, i
     batches(WatchedFrame(written), 0)
     assert read == [True] * (not skipped)
     assert latest_version(batches.task.index) == 1
+
+
+@pytest.mark.parametrize("shards", [1, 3])
+def test_a_failed_build_gives_dead_letters_and_keeps_the_previous_writes(tmp_path, monkeypatch, shards):
+    fail_builds(monkeypatch)
+    committed = []
+    batches = batches_of(tmp_path, lambda answers, end: committed.extend(answers), shards=shards)
+    good, bad = {"filter": "v = 1"}, {"filter": "v = 2", "labels": {"bad": ""}}
+    policy = {"alert": {"cooldown": "1h"}}
+    batches(Frame(records((b"indexed", good), (b"deleted", good))), 0)
+    written = [(b"indexed", bad), (b"deleted", None), (b"deleted", bad), (b"good", good), (b"policy", good | policy)]
+    written += [(b"policy", bad | policy), (b"policy", bad), (b"policy", b"{")]
+    batches(Frame(records(*written, first=2)), 1)
+    snapshot = IndexReader(batches.task.index, [engine_named("block")]).at(latest_version(batches.task.index))
+    assert [snapshot.get(id_).labels for id_ in ("indexed", "good", "policy")] == [{}] * 3
+    assert (snapshot.stats.subscriptions, snapshot.with_policies.stats.subscriptions) == (3, 1)
+    letters = [msgspec.msgpack.decode(value, type=DeadLetter) for value in rows.values_of(committed, rows.DEAD_LETTER)]
+    failed = {letter.offset: (letter.key, json.loads(letter.value)) for letter in letters[1:]}
+    assert failed == {2 + place: written[place] for place in (0, 2, 5, 6)}
+    assert rows.total_counts(committed).dead_letters == len(letters) == 5
+
+
+def test_an_engine_that_fails_for_everything_stops_the_job_and_rejects_nothing(tmp_path, monkeypatch):
+    fail_builds(monkeypatch, lambda subscriptions: True)
+    batches = batches_of(tmp_path, lambda answers, end: pytest.fail("nothing may be committed"))
+    with pytest.raises(TocsinError, match="injected"):
+        batches(Frame(records((b"s", {"filter": "v = 1"}))), 0)
+    assert latest_version(batches.task.index) == 0

@@ -8,8 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from tests.e2e.harness import set_topic_config
+from tests.support.failing_builds import fail_builds
 from tests.support.stream.indexing import Indexing
 from tocsin.index.indexing.writer import IndexWriter
+from tocsin.schemas.filters.parser import format_filter
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_topics
@@ -265,3 +267,25 @@ def test_ids_follow_the_configured_limit_and_lowering_it_removes_no_subscription
     job.rebuild(**{"limits.key_bytes": 10})
     assert job.filters().keys() == {kept}
     assert {(key[0], reason) for key, reason in job.dead_letters()} >= {("x", "key.too_long"), ("e", "key.too_long")}
+
+
+def test_a_failed_build_rejects_new_records_and_never_a_subscription_in_effect(job, monkeypatch):
+    job.fixed["shards"] = 2
+    for id_, text in (("updated", "m = 1"), ("old", "m = 2"), ("old", "m = 13")):
+        job.write(id_, text)
+    job.start()
+    job.catch_up()
+    fail_builds(monkeypatch, lambda group: any(format_filter(s.expression) == "m = 13" for s in group))
+    for id_, text in (("updated", "m = 13"), ("new", "m = 13"), ("twice", "m = 3"), ("twice", "m = 13")):
+        job.write(id_, text)
+
+    def compact_and_rebuild():
+        job.compact()
+        job.rebuild()
+
+    for fault in (job.catch_up, job.start, job.rebuild, lambda: job.rebuild(at_once=1), compact_and_rebuild):
+        fault()
+        assert job.filters() == {"updated": "m = 1", "old": "m = 13", "twice": "m = 3"}
+        assert job.dead_letters() == [(id_, "engine.failed") for id_ in ("new", "twice", "updated")]
+    job.start()
+    assert ["'old'" in line for line in job.log if "evaluated directly" in line] == [True] * 4

@@ -1,0 +1,58 @@
+"""Matches a few subscriptions with the oracle, which needs no index and no kernel."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal
+
+import numpy as np
+
+from tocsin.index.contract.arrays import Int64s, UInt32s
+from tocsin.index.contract.engine import TooManyMatches
+from tocsin.index.contract.matches import Matches
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.reference.oracle import match_subscription
+from tocsin.schemas.records import Subscription
+
+
+class DirectMatcher:
+    """A `tocsin.index.contract.engine.BoundedMatcher` that evaluates every subscription for every event.
+
+    It reads ``EventBlock.events``, so it needs no attribute in the block's columns.
+
+    Parameters
+    ----------
+    subscriptions
+        Sorted by id. The i-th has ordinal i.
+    """
+
+    is_bounded: Literal[True] = True
+
+    def __init__(self, subscriptions: Sequence[Subscription]) -> None:
+        self._subscriptions = subscriptions
+
+    @property
+    def count(self) -> int:
+        """The number of subscriptions, including deleted ones."""
+        return len(self._subscriptions)
+
+    def match(
+        self, block: EventBlock, dead: UInt32s | None = None, most: int | None = None, floor: Int64s | None = None
+    ) -> Matches:
+        """Match every event of the block; see `tocsin.index.contract.engine.BoundedMatcher.match`."""
+        deleted = set() if dead is None else set(dead.tolist())
+        live = [(ordinal, s) for ordinal, s in enumerate(self._subscriptions) if ordinal not in deleted]
+        begin = np.zeros(block.size + 1, np.int64)
+        ordinals: list[int] = []
+        scores: list[int] = []
+        for row, top in enumerate(block.top.tolist() if live else ()):  # reading an event may decode it
+            event = block.events[row]
+            evaluated = ((ordinal, match_subscription(s, event)) for ordinal, s in live)
+            ranked = sorted((-score, ordinal) for ordinal, score in evaluated if score is not None)
+            for negated, ordinal in ranked[: top or None]:
+                ordinals.append(ordinal)
+                scores.append(-negated)
+            begin[row + 1] = len(ordinals)
+            if most is not None and block.size > 1 and len(ordinals) > most:
+                raise TooManyMatches
+        return Matches(begin, np.array(ordinals, np.int32), np.array(scores, np.int64))

@@ -1,0 +1,91 @@
+"""The state of an indexing task: what its records amount to for each id."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+
+import pyarrow as pa
+
+from tocsin.schemas.codecs.json_codec import encode_subscription
+from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.records import Subscription
+from tocsin.stream.workers import pieces, rows
+from tocsin.stream.workers.entries import Entry, encode_entry, merge, supersedes
+from tocsin.stream.workers.rows import Kind
+
+Position = tuple[int, int]
+"""A record's partition and offset."""
+
+
+@dataclass
+class Changes:
+    """The records that a task has read.
+
+    Attributes
+    ----------
+    entries
+        Each id's entry, still without its record.
+    latest
+        The subscription of each id's latest write; None for a tombstone.
+    repeated
+        All records of the ids that have several, because a failed build brings an earlier write into effect.
+    batches
+        The task's input, for the dead letters of failed builds.
+    """
+
+    entries: dict[str, Entry] = field(default_factory=dict)
+    latest: dict[str, Subscription | None] = field(default_factory=dict)
+    repeated: dict[str, list[tuple[Entry, Subscription | None]]] = field(default_factory=dict)
+    batches: list[pa.RecordBatch] = field(default_factory=list)
+    counts: rows.Counts = field(default_factory=rows.Counts)
+    partition: int = -1
+    atomic: bool = False
+
+    def add(self, id_: str, entry: Entry, subscription: Subscription | None = None) -> None:
+        """Add the entry of one record, with its subscription if it is a write."""
+        old = self.entries.get(id_)
+        if old is not None:
+            self.repeated.setdefault(id_, [(old, self.latest.get(id_))]).append((entry, subscription))
+        if entry.partition >= 0 and (old is None or supersedes(entry, old)):
+            self.latest[id_] = subscription
+        self.entries[id_] = entry if old is None else merge(old, entry)
+
+    def reject(
+        self, id_: str, error: ValidationError, find_error: Callable[[Subscription], ValidationError | None]
+    ) -> dict[Position, ValidationError]:
+        """Reject an id's latest write, and the earlier ones until ``find_error`` accepts one. Return their errors."""
+        latest = self.entries.pop(id_)
+        records = self.repeated.pop(id_, [(latest, self.latest[id_])])
+        del self.latest[id_]
+        errors = {_position(latest): error}
+        for entry, subscription in sorted(records, key=lambda record: _position(record[0]), reverse=True):
+            if entry.partition < 0 or _position(entry) in errors:
+                continue
+            if subscription is None or (found := find_error(subscription)) is None:
+                break
+            errors[_position(entry)] = found
+        for entry, subscription in records:
+            self.add(id_, Entry(entry.read) if _position(entry) in errors else entry, subscription)
+        return errors
+
+    def as_rows(self) -> Iterator[pa.RecordBatch]:
+        """Yield the entries with their records, in pieces of bounded size."""
+        keys, values, size = list[bytes](), list[bytes](), 0
+        for id_, entry in self.entries.items():
+            subscription = self.latest.get(id_)
+            record = None if subscription is None else encode_subscription(subscription)
+            key = id_.encode()
+            value = encode_entry(Entry(entry.read, entry.partition, entry.offset, entry.timestamp, record))
+            keys.append(key)
+            values.append(value)
+            size += len(key) + len(value)
+            if size >= pieces.BYTES_AT_ONCE:
+                yield rows.record_batch(Kind.CHANGE, keys, values)
+                keys, values, size = [], [], 0
+        if keys:
+            yield rows.record_batch(Kind.CHANGE, keys, values)
+
+
+def _position(entry: Entry) -> Position:
+    return entry.partition, entry.offset
