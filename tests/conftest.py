@@ -82,6 +82,7 @@ SLOW = (
     "tests/contract/test_long_groups.py",
     "tests/contract/test_sizes.py",
     "tests/fuzz/test_decoders.py::test_fuzzed_records",
+    "tests/fuzz/test_wire.py",
     "tests/index/block/chunks/test_event_order.py",
     "tests/index/block/collect/test_dense.py",
     "tests/index/indexing/test_state_machine.py",

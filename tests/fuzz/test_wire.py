@@ -1,0 +1,36 @@
+"""Seeded trials from the bytes of records find no difference, and do find faults that only that path shows."""
+
+import pytest
+
+from tests.fuzz import wire
+from tests.fuzz.trial import Counts
+from tocsin.index.api import conversion
+from tocsin.stream.workers.record_headers import BatchHeaders
+
+SEEDS = range(1, 25)
+SMALL = 8
+"""A seed whose subscriptions read headers."""
+
+
+def test_seeded_trials_find_no_difference():
+    counts = Counts()
+    for seed in SEEDS:
+        assert wire.find_difference(seed, counts) is None, f"python -m tests.fuzz.wire --seed {seed}"
+    assert counts.rows > 100_000
+
+
+def lose_headers(patch):
+    patch.setattr(BatchHeaders, "__getitem__", lambda self, row: ())
+
+
+def lose_the_time(patch):
+    patch.setattr(conversion, "to_microseconds", lambda time: 1)
+
+
+@pytest.mark.parametrize(("inject", "path"), [(lose_headers, "the worker"), (lose_the_time, "match")])
+def test_an_injected_fault_is_reported_with_its_pair(inject, path, monkeypatch, capsys):
+    inject(monkeypatch)
+    assert wire.main(["--seed", str(SMALL)]) == 1
+    printed = capsys.readouterr().out
+    assert f"seed {SMALL}: {path}" in printed
+    assert '\nsubscription: {"' in printed

@@ -1,0 +1,226 @@
+"""Fuzzes the whole path against the oracle: from the bytes of records to the results of `Matcher` and of the worker.
+
+Command: ``python -m tests.fuzz.wire --minutes 10 [--seed 1]``, which ``make fuzz-matching`` runs too. A trial loads
+subscriptions as filter text and as trees, replaces, removes and merges them, and matches JSON or Avro records with keys
+and headers after each step. The run stops at the first difference and prints its pair; the exit code is then 1.
+"""
+
+from __future__ import annotations
+
+import json
+import random
+import tempfile
+import warnings
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from pathlib import Path
+
+import msgspec
+import numpy as np
+import pyarrow as pa
+
+from benchmarks.support.command import run
+from tests.fuzz.draw_wire import AVRO_SCHEMA, INVALID, TOPIC, WireDraw, WireEvent
+from tests.fuzz.reference import Reference
+from tests.fuzz.seeds import command, first_failing_seed
+from tests.fuzz.trial import Counts
+from tests.support.stream.worker_records import RECORDS, absorb_task, records
+from tocsin import AmbiguousQueryWarning, Matcher
+from tocsin.index.block.engine import BlockEngine
+from tocsin.index.indexing.compaction import stats_of
+from tocsin.index.indexing.merge import merge
+from tocsin.index.indexing.merge_policy import plan_forced_merge
+from tocsin.index.indexing.writer import IndexWriter
+from tocsin.index.segments.manifest import latest
+from tocsin.index.storage.directory import IndexDirectory
+from tocsin.schemas.codecs.json_codec import decode_event, encode_subscription
+from tocsin.schemas.filters.printer import format_filter
+from tocsin.schemas.records import Subscription
+from tocsin.schemas.values import SCORE_SCALE
+from tocsin.stream.workers import matcher as worker
+from tocsin.stream.workers import rows
+from tocsin.stream.workers.decoding import Decoding
+from tocsin.stream.workers.indexer import index_records, partition_decoder
+from tocsin.stream.workers.record_headers import COLUMN_TYPE
+from tocsin.stream.workers.spool import SpoolPlan
+
+MAX_SUBSCRIPTIONS = 250
+LARGE_BLOCK = worker.EVENTS_PER_BLOCK + 100
+"""Events repeat to fill a block of this size, which is matched with a small top-k to bound its output."""
+
+SINGLE_EVENTS = 6
+SCHEMA = RECORDS.append(pa.field("headers", COLUMN_TYPE))
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+Ranking = list[tuple[str, float]]
+"""An event's matches as ids and scores, best first."""
+
+
+class Trial:
+    """One seed's subscriptions and records, and a `Matcher` and an index directory that follow the same updates."""
+
+    def __init__(self, seed: int, folder: Path, counts: Counts) -> None:
+        draw, self.rng = WireDraw(seed), random.Random(seed)
+        self.pool, self.records = draw.population()[:MAX_SUBSCRIPTIONS], draw.records()
+        self.time, self.counts = draw.time, counts
+        self.decoding = Decoding(draw.format, json.dumps(AVRO_SCHEMA) if draw.format == "avro" else None)
+        self.events = [decode_event(record.text, self.time) for record in self.records]
+        reference = Reference(self.events)
+        self.answers = [reference.answer(subscription) for subscription in self.pool]
+        self.live: dict[str, int] = {}  # the place in the pool of each id's subscription
+        self.matcher, self.folder, self.writer = Matcher(), folder, IndexWriter(folder)
+        counts.trials += 1
+        counts.pairs += len(self.pool) * len(self.events)
+        counts.matches += sum(int(answer.holds.sum()) for answer in self.answers)
+
+    def differences(self) -> Iterator[str]:
+        """Yield a description of each result that is not the oracle's."""
+        ids = [subscription.id for subscription in self.pool]
+        self.update({id_: place for place, id_ in enumerate(ids) if self.rng.random() < 0.8})
+        yield from self.check(is_large=False)
+        for size in (1, len(ids) // 4) if ids else ():
+            choices = [None, *self.rng.choices(range(len(ids)), k=size + 2)]
+            self.update({id_: self.rng.choice(choices) for id_ in self.rng.sample(ids, size)})
+            yield from self.check(is_large=size > 1)
+        layout = IndexDirectory.of(self.folder)
+        for plan in plan_forced_merge(stats_of(latest(layout).segments)):
+            merge(layout, plan, BlockEngine())
+        self.matcher = Matcher.load(self.folder)
+        yield from self.check(is_large=False)
+
+    def update(self, changes: dict[str, int | None]) -> None:
+        """Give each id a subscription of the pool, or remove it."""
+        bodies = {id_: None if place is None else self.body(self.pool[place]) for id_, place in changes.items()}
+        self.matcher.add_many({id_: body for id_, body in bodies.items() if body is not None})
+        for id_, place in changes.items():
+            if place is None:
+                self.matcher.remove(id_)
+                self.live.pop(id_, None)
+            else:
+                self.live[id_] = place
+        batch = records((b"absent", None), *((id_.encode(), body) for id_, body in bodies.items()))
+        output = list(index_records(absorb_task(self.folder), iter([batch])))
+        assert not rows.values_of(output, rows.Kind.DEAD_LETTER), "the worker rejected a valid subscription"
+        parts = [partition_decoder.decode(value) for value in rows.values_of(output, rows.Kind.SEGMENT)]
+        removed = [id_ for part in parts for id_ in part.removed]
+        self.writer.publish([part.segment for part in parts if part.segment], removed, {})
+
+    def body(self, subscription: Subscription) -> dict[str, object]:
+        fields: dict[str, object] = json.loads(encode_subscription(subscription))
+        if self.rng.random() < 0.5:
+            del fields["expression"]
+            fields["filter"] = format_filter(subscription.expression)
+        return fields
+
+    def check(self, is_large: bool) -> Iterator[str]:
+        everyone = range(len(self.records))
+        order = self.rng.choices(everyone, k=LARGE_BLOCK) if is_large else self.rng.sample(everyone, len(everyone))
+        top = self.rng.choice((1, 4) if is_large else (None, None, 1, 10))
+        expected = [self.expected(event, top) for event in everyone]
+        texts, time = [self.records[event].text for event in order], EPOCH + timedelta(microseconds=self.time)
+        results = {
+            "match": [self.matcher.match(text, top=top, time=time) for text in texts[:SINGLE_EVENTS]],
+            "match_many": self.matcher.match_many(texts, top=top, time=time),
+        }
+        rankings = {path: [[(m.id, m.score) for m in own] for own in found] for path, found in results.items()}
+        rankings["the worker"] = self.match_in_worker([self.records[event] for event in order], top)
+        for path, found in rankings.items():
+            self.counts.compared += 1
+            for event, ranking in zip(order, found, strict=False):
+                self.counts.rows += len(ranking)
+                if ranking != expected[event]:
+                    yield self.describe(f"{path}, {len(found)} events, top {top}", event, ranking, expected[event])
+
+    def expected(self, event: int, top: int | None) -> Ranking:
+        answers = ((id_, self.answers[place]) for id_, place in self.live.items())
+        found = sorted((-int(answer.points[event]), id_) for id_, answer in answers if answer.holds[event])
+        return [(id_, -negated / SCORE_SCALE) for negated, id_ in found[: self.events[event].top or top]]
+
+    def match_in_worker(self, valid: Sequence[WireEvent], top: int | None) -> list[Ranking]:
+        """Return the notifications of each record. Tombstones and invalid records in between must not affect them."""
+        table: list[tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]]]] = []
+        by_offset: dict[int, Ranking] = {}
+        for record in valid:
+            if self.rng.random() < 0.02:
+                table.append((record.key, self.rng.choice((None, *INVALID)), record.headers))
+            by_offset[len(table)] = []
+            table.append((record.key, record.value, record.headers))
+        keys, values, headers = zip(*table, strict=True)
+        columns = [keys, values, [0] * len(table), np.arange(len(table)), [self.time // 1000] * len(table), headers]
+        task = worker.MatchTask(
+            index=str(self.folder),
+            version=latest(self.folder).version,
+            topic=TOPIC,
+            decoding=self.decoding,
+            top=top or 0,
+            emit="match",
+            include_event=False,
+            spool=SpoolPlan(str(self.folder / "spool"), 1 << 40),
+            matches_at_once=self.rng.choice((500_000, 500_000, 2_000)),
+        )
+        output = list(worker.match_batches(task, iter([pa.record_batch(columns, schema=SCHEMA)])))
+        assert not rows.values_of(output, rows.Kind.FAILED)
+        invalid = sum(value is not None for value in values) - len(valid)
+        assert len(rows.values_of(output, rows.Kind.DEAD_LETTER)) == invalid
+        for notification in map(msgspec.json.decode, rows.values_of(output, rows.Kind.NOTIFICATION)):
+            ranking = by_offset[notification["event"]["offset"]]
+            ranking.append((notification["subscription"], notification["score"]))
+            assert notification["rank"] == len(ranking)
+        return list(by_offset.values())
+
+    def describe(self, path: str, event: int, found: Ranking, expected: Ranking) -> str:
+        differing = sorted(set(found) ^ set(expected), key=lambda match: -match[1]) or found
+        id_ = differing[0][0]
+        subscription = encode_subscription(self.pool[self.live[id_]]).decode() if id_ in self.live else "removed"
+        return (
+            f"{path}: the score of {id_} is {dict(found).get(id_)}, but must be {dict(expected).get(id_)}\n"
+            f"subscription: {subscription}\n"
+            f"event, sent as {self.decoding.format} at {self.time}: {self.records[event].text.decode()}"
+        )
+
+
+def find_difference(seed: int, counts: Counts) -> str | None:
+    """Run one trial and return its first difference."""
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        warnings.catch_warnings(action="ignore", category=AmbiguousQueryWarning),
+    ):
+        try:
+            return next(Trial(seed, Path(folder), counts).differences(), None)
+        except Exception as error:
+            error.add_note(f"reproduce with: python -m tests.fuzz.wire --seed {seed}")
+            raise
+        finally:
+            worker.index_reader.cache_clear()  # they hold the folder's files
+            worker.observer.cache_clear()
+
+
+def summary(counts: Counts, seconds: float) -> str:
+    """Return a one-line progress report."""
+    return (
+        f"{counts.pairs:,} pairs in {seconds:,.0f} s, {counts.matches:,} matches; {counts.trials:,} trials, "
+        f"{counts.compared:,} results with {counts.rows:,} rows compared"
+    )
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run as a command; return the exit code."""
+    counts = Counts()
+
+    def fuzz(seconds: float, first: int) -> int | None:
+        def differs(seed: int) -> bool:
+            return find_difference(seed, counts) is not None
+
+        return first_failing_seed(differs, seconds, first, partial(summary, counts))
+
+    seed = command(arguments, "tests.fuzz.wire", "trial", fuzz, partial(summary, counts))
+    if seed is None:
+        print("no difference")
+        return 0
+    print(f"seed {seed}: {find_difference(seed, Counts())}\nreproduce with: python -m tests.fuzz.wire --seed {seed}")
+    return 1
+
+
+if __name__ == "__main__":
+    run(main, "fuzz")
