@@ -1,15 +1,17 @@
 """The expression tree: frozen structs, tagged by ``op``, that serve as both the wire format and the in-memory form.
 
 Building a tree does not validate it; `tocsin.schemas.validation.check` does. `tocsin.index.reference.oracle` defines
-what a tree matches and how it scores.
+what a tree matches and how it scores. Each leaf declares its `Traits`. Code that needs more than those ends its
+``match`` statement with ``assert_never``, so that mypy reports a new kind of leaf.
 """
 
 from __future__ import annotations
 
-from typing import Final, Literal, TypeAlias
+from typing import ClassVar, Final, Literal, TypeAlias
 
 import msgspec
 
+from tocsin.schemas.traits import Evaluation, Reads, Traits
 from tocsin.schemas.values import Number, Value
 
 FIELDS: Final = "fields"
@@ -65,6 +67,7 @@ class Not(_Node, frozen=True, tag="not"):
 class In(_Node, frozen=True, tag="in"):
     """True when some value of the attribute is listed; ``weights``, if given, has one entry per value."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True, scores_values=True)
     attribute: Attribute
     values: tuple[Value, ...]
     weights: tuple[float, ...] | None = None
@@ -73,6 +76,7 @@ class In(_Node, frozen=True, tag="in"):
 class NotIn(_Node, frozen=True, tag="not_in"):
     """True when no value of the attribute is listed; with ``strong``, the attribute must also be present."""
 
+    traits: ClassVar[Traits] = Traits(is_negative=True)
     attribute: Attribute
     values: tuple[Value, ...]
     strong: bool = False
@@ -88,6 +92,7 @@ class Range(_Node, frozen=True, tag="range"):
     In this and all other leaves, ``weight`` applies only in the modes ``relaxed`` and ``threshold``.
     """
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     gt: str | Number | None = None
     ge: str | Number | None = None
@@ -100,6 +105,7 @@ class Range(_Node, frozen=True, tag="range"):
 class Exists(_Node, frozen=True, tag="exists"):
     """True when the attribute has a value (0, false, "" and NaN are values)."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     weight: float | None = None
 
@@ -107,12 +113,14 @@ class Exists(_Node, frozen=True, tag="exists"):
 class NotExists(_Node, frozen=True, tag="not_exists"):
     """True when the attribute has no value."""
 
+    traits: ClassVar[Traits] = Traits(is_negative=True)
     attribute: Attribute
 
 
 class ContainsAll(_Node, frozen=True, tag="contains_all"):
     """True when the attribute has every listed value; does not score in mode ``all``."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     values: tuple[Value, ...]
     weight: float | None = None
@@ -121,6 +129,7 @@ class ContainsAll(_Node, frozen=True, tag="contains_all"):
 class Within(_Node, frozen=True, tag="within"):
     """True when the attribute is present and each of its values is listed."""
 
+    traits: ClassVar[Traits] = Traits()
     attribute: Attribute
     values: tuple[Value, ...]
     weight: float | None = None
@@ -129,6 +138,7 @@ class Within(_Node, frozen=True, tag="within"):
 class EqualsSet(_Node, frozen=True, tag="equals_set"):
     """True when the attribute's values are exactly the listed ones, as sets."""
 
+    traits: ClassVar[Traits] = Traits()
     attribute: Attribute
     values: tuple[Value, ...]
     weight: float | None = None
@@ -137,6 +147,7 @@ class EqualsSet(_Node, frozen=True, tag="equals_set"):
 class Matches(_Node, frozen=True, tag="matches"):
     """True when the regular expression (RE2 syntax) matches the whole of some string value."""
 
+    traits: ClassVar[Traits] = Traits(evaluation=Evaluation.PATTERN, is_monotone=True)
     attribute: Attribute
     pattern: str
     weight: float | None = None
@@ -145,6 +156,7 @@ class Matches(_Node, frozen=True, tag="matches"):
 class StartsWith(_Node, frozen=True, tag="starts_with"):
     """True when some string value begins with the text; ``ignore_case`` compares both sides case-folded."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     text: str
     ignore_case: bool = False
@@ -154,6 +166,7 @@ class StartsWith(_Node, frozen=True, tag="starts_with"):
 class EndsWith(_Node, frozen=True, tag="ends_with"):
     """True when some string value ends with the text."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     text: str
     ignore_case: bool = False
@@ -163,6 +176,7 @@ class EndsWith(_Node, frozen=True, tag="ends_with"):
 class Contains(_Node, frozen=True, tag="contains"):
     """True when the text occurs in some string value."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     text: str
     ignore_case: bool = False
@@ -175,6 +189,7 @@ class Glob(_Node, frozen=True, tag="glob"):
     A backslash escapes the next character.
     """
 
+    traits: ClassVar[Traits] = Traits(evaluation=Evaluation.PATTERN, is_monotone=True)
     attribute: Attribute
     pattern: str
     ignore_case: bool = False
@@ -184,6 +199,7 @@ class Glob(_Node, frozen=True, tag="glob"):
 class Version(_Node, frozen=True, tag="version"):
     """True when some string value is a version within the bounds; see `tocsin.schemas.functions.versions`."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     eq: str | None = None
     gt: str | None = None
@@ -196,6 +212,7 @@ class Version(_Node, frozen=True, tag="version"):
 class Cidr(_Node, frozen=True, tag="cidr"):
     """True when some string value is an IP address in one of the networks."""
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True)
     attribute: Attribute
     networks: tuple[str, ...]
     weight: float | None = None
@@ -209,6 +226,7 @@ class Keywords(_Node, frozen=True, tag="keywords"):
     of each keyword is the beginning of a word.
     """
 
+    traits: ClassVar[Traits] = Traits(is_monotone=True, scores_values=True)
     attribute: Attribute
     all: tuple[str, ...] | None = None
     any: tuple[str, ...] | None = None
@@ -223,6 +241,7 @@ class Element(_Node, frozen=True, tag="element"):
     `tocsin.schemas.functions.structure` defines the elements. Nothing in ``where`` scores.
     """
 
+    traits: ClassVar[Traits] = Traits(Reads.STRUCTURE, Evaluation.SIDE_INDEX, conditions="where")
     attribute: str
     where: Expression
     weight: float | None = None
@@ -231,6 +250,7 @@ class Element(_Node, frozen=True, tag="element"):
 class AtLeast(_Node, frozen=True, tag="at_least"):
     """True when at least ``count`` of the arguments are true. The arguments do not score."""
 
+    traits: ClassVar[Traits] = Traits(evaluation=Evaluation.SIDE_INDEX, inputs=(), conditions="args")
     count: int
     args: tuple[Expression, ...]
     weight: float | None = None
@@ -239,6 +259,7 @@ class AtLeast(_Node, frozen=True, tag="at_least"):
 class ExplicitNull(_Node, frozen=True, tag="explicit_null"):
     """True when the record has a null under this name, directly or in an array."""
 
+    traits: ClassVar[Traits] = Traits(Reads.STRUCTURE, Evaluation.SIDE_INDEX)
     attribute: str
     weight: float | None = None
 
@@ -246,6 +267,7 @@ class ExplicitNull(_Node, frozen=True, tag="explicit_null"):
 class IsObject(_Node, frozen=True, tag="is_object"):
     """True when the record has an object, even an empty one, under this name, directly or in an array."""
 
+    traits: ClassVar[Traits] = Traits(Reads.STRUCTURE, Evaluation.SIDE_INDEX)
     attribute: str
     weight: float | None = None
 
@@ -253,6 +275,7 @@ class IsObject(_Node, frozen=True, tag="is_object"):
 class Compare(_Node, frozen=True, tag="compare"):
     """True when some value of the attribute is in the relation to some value of ``other`` of the same type."""
 
+    traits: ClassVar[Traits] = Traits(Reads.VALUES, Evaluation.SIDE_INDEX, ("attribute", "other"), is_monotone=True)
     attribute: Attribute
     relation: Relation
     other: Attribute
@@ -262,6 +285,7 @@ class Compare(_Node, frozen=True, tag="compare"):
 class Distinct(_Node, frozen=True, tag="distinct"):
     """True when the record has different contents under two names. Null equals null and a missing field."""
 
+    traits: ClassVar[Traits] = Traits(Reads.STRUCTURE, Evaluation.SIDE_INDEX, ("attribute", "other"))
     attribute: str
     other: str
     weight: float | None = None
@@ -274,6 +298,7 @@ class Near(_Node, frozen=True, tag="near"):
     and the accents are as in `Keywords`.
     """
 
+    traits: ClassVar[Traits] = Traits(evaluation=Evaluation.SIDE_INDEX, is_monotone=True)
     attribute: Attribute
     first: tuple[str, ...]
     second: tuple[str, ...]
@@ -291,6 +316,7 @@ class GeoDistance(_Node, frozen=True, tag="geo_distance"):
     The attribute holds points or, if ``lon_attribute`` is given, latitudes. Coordinates are in degrees.
     """
 
+    traits: ClassVar[Traits] = Traits(Reads.STRUCTURE, Evaluation.SIDE_INDEX, ("attribute", "lon_attribute"))
     attribute: str
     lat: Number
     lon: Number
@@ -302,6 +328,7 @@ class GeoDistance(_Node, frozen=True, tag="geo_distance"):
 class GeoBox(_Node, frozen=True, tag="geo_box"):
     """True when some point is in the box or on its edge. With ``west > east``, the box crosses the date line."""
 
+    traits: ClassVar[Traits] = Traits(Reads.STRUCTURE, Evaluation.SIDE_INDEX, ("attribute", "lon_attribute"))
     attribute: str
     south: Number
     west: Number

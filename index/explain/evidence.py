@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import NamedTuple, assert_never
 
 import msgspec
 
@@ -15,23 +15,32 @@ from tocsin.index.reference.oracle_leaves import are_related, expression_holds
 from tocsin.schemas.expression import (
     AtLeast,
     Attribute,
+    Cidr,
     Compare,
+    Contains,
     ContainsAll,
     Distinct,
     Element,
+    EndsWith,
     EqualsSet,
     Exists,
     ExplicitNull,
     GeoBox,
     GeoDistance,
+    Glob,
+    In,
     IsObject,
     Keywords,
     Leaf,
+    Matches,
     Near,
     NotExists,
     NotIn,
+    Range,
     RecordLeaf,
+    StartsWith,
     ValueLeaf,
+    Version,
     Within,
 )
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_tree, format_value
@@ -84,7 +93,7 @@ class Evidence(NamedTuple):
 def evidence(leaf: Leaf, event: Event) -> Evidence:
     """Return the evidence for a leaf's result on an event."""
     found = _of_record(leaf, event) if isinstance(leaf, RecordLeaf) else _of_values(leaf, event)
-    is_met = not isinstance(leaf, NotIn | NotExists) and leaf_holds(leaf, event)
+    is_met = not leaf.traits.is_negative and leaf_holds(leaf, event)
     return found._replace(wrong_type=None if is_met else wrong_type(leaf, event), hint=find_hint(leaf, event))
 
 
@@ -117,8 +126,10 @@ def _of_record(leaf: RecordLeaf, event: Event) -> Evidence:
             return Evidence(values, found=f"{left}; {format_attribute(other)} {right}")
         case Near():
             return _of_near(leaf, values)
-    points = points_at(event.document(), leaf.attribute, leaf.lon_attribute)
-    return Evidence(values, found=_has([_describe_point(leaf, point) for point in points]))
+        case GeoDistance() | GeoBox():
+            points = points_at(event.document(), leaf.attribute, leaf.lon_attribute)
+            return Evidence(values, found=_has([_describe_point(leaf, point) for point in points]))
+    assert_never(leaf)
 
 
 def _describe_fields(fields: Sequence[object]) -> str:
@@ -165,8 +176,11 @@ def _of_values(leaf: ValueLeaf, event: Event) -> Evidence:
             return Evidence(values, met=_among(values, listed), against=_others(values, listed))
         case EqualsSet(_, listed):
             return Evidence(values, _among(values, listed), _others(values, listed), _others(listed, values))
-    single = msgspec.structs.replace(leaf, attribute=_PLACEHOLDER_ATTRIBUTE)
-    return Evidence(values, met=tuple(v for v in values if leaf_holds(single, Event({_PLACEHOLDER_ATTRIBUTE: (v,)}))))
+        case In() | Range() | Matches() | Glob() | StartsWith() | EndsWith() | Contains() | Version() | Cidr():
+            single = msgspec.structs.replace(leaf, attribute=_PLACEHOLDER_ATTRIBUTE)
+            met = (value for value in values if leaf_holds(single, Event({_PLACEHOLDER_ATTRIBUTE: (value,)})))
+            return Evidence(values, met=tuple(met))
+    assert_never(leaf)
 
 
 def _of_keywords(leaf: Keywords, event: Event) -> Evidence:

@@ -30,6 +30,7 @@ from tocsin.schemas.expression import (
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.functions.structure import element_events, fields_at, is_array, items_of, parents_of
+from tocsin.schemas.predicates import inputs_of
 from tocsin.schemas.records import Document, Event
 
 _TYPED_FORMS: Final = (
@@ -49,7 +50,7 @@ def find_hint(leaf: Leaf, event: Event) -> str | None:
     if isinstance(leaf, AtLeast):
         return _first_inside(leaf.args, (event,))
     document = event.document()
-    for attribute in filter(None, (leaf.attribute, getattr(leaf, "other", None))):
+    for attribute in inputs_of(leaf).values():
         is_present = isinstance(attribute, str) and attribute in event.attributes  # which spares a search of the record
         if not is_present and (hint := _of_attribute(attribute, document, _expects_object(leaf, event))):
             return hint

@@ -3,45 +3,51 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import assert_never
 
 from tocsin.index.logic.flat_tree import flat_tree, is_leaf
 from tocsin.index.reference.oracle import leaf_values
 from tocsin.schemas.expression import (
-    COUNT,
-    FIELDS,
     AtLeast,
     Attribute,
     Cidr,
     Compare,
+    Contains,
     ContainsAll,
     Distinct,
     Element,
+    EndsWith,
     EqualsSet,
     Exists,
     ExplicitNull,
     Expression,
     GeoBox,
     GeoDistance,
+    Glob,
     In,
     IsObject,
+    Keywords,
     Leaf,
+    Matches,
     Near,
     NotExists,
     NotIn,
     Range,
+    StartsWith,
     ValueLeaf,
     Version,
     Within,
 )
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_value
 from tocsin.schemas.functions.addresses import address_key
-from tocsin.schemas.functions.derived import CALENDAR_PARTS, FUNCTIONS, derived_values
+from tocsin.schemas.functions.derived import FUNCTIONS, NAME_FUNCTIONS, derived_values
 from tocsin.schemas.functions.geo import points_at
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.structure import element_events, fields_at, items_of
 from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.records import Event
+from tocsin.schemas.traits import Reads
 from tocsin.schemas.values import Value
 
 NUMBER, STRING, BOOLEAN, TIME = "a number", "a string", "a boolean", "a time"
@@ -107,7 +113,9 @@ def _wanted(leaf: ValueLeaf) -> list[str]:
             return ["a version"]
         case Cidr():
             return ["an IP address"]
-    return [STRING]
+        case Matches() | Glob() | StartsWith() | EndsWith() | Contains() | Keywords():
+            return [STRING]
+    assert_never(leaf)
 
 
 def _of_attribute(attribute: Attribute, wanted: list[str], event: Event) -> str | None:
@@ -121,17 +129,13 @@ def _of_attribute(attribute: Attribute, wanted: list[str], event: Event) -> str 
         is_object = any(isinstance(item, dict) for item in items_of(fields_at(event.document(), attribute)))
         name = format_attribute(attribute)
         return f'{name} is an object, not a value; test its fields, or use "{name} is object"' if is_object else None
-    if attribute.function in (FIELDS, COUNT):
+    if attribute.function in NAME_FUNCTIONS:
         return None
-    if attribute.function == "age" and event.time is None and _values(event, attribute.of):
+    function = FUNCTIONS[attribute.function]
+    if function.reads is Reads.TIME and event.time is None and _values(event, attribute.of):
         return "the event has no time of its own, which an age is relative to; give the event a timestamp"
-    return _of_attribute(attribute.of, [_input_of(attribute.function)], event)
-
-
-def _input_of(function: str) -> str:
-    if function in ("to_time", "period_start", "age") or function in CALENDAR_PARTS:
-        return TIME
-    return STRING if FUNCTIONS[function].takes is str else NUMBER
+    takes = TIME if function.takes_instant else STRING if function.takes is str else NUMBER
+    return _of_attribute(attribute.of, [takes], event)
 
 
 def _message(value: Value, wanted: list[str], attribute: Attribute) -> str:

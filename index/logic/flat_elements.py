@@ -24,26 +24,19 @@ from tocsin.schemas.expression import (
     And,
     AtLeast,
     Attribute,
-    Compare,
     Derive,
     Element,
-    EqualsSet,
     Exists,
     Expression,
-    Near,
+    Leaf,
     Not,
     NotExists,
-    NotIn,
     Or,
     RecordLeaf,
-    Within,
 )
+from tocsin.schemas.predicates import inputs_of
 from tocsin.schemas.records import Subscription
-
-_NAME_FIELDS = ("attribute", "other", "lon_attribute")
-
-_NOT_MONOTONE = Not | NotIn | NotExists | Within | EqualsSet | RecordLeaf
-"""The nodes that the values of other elements can make false, and those for which that is not evident."""
+from tocsin.schemas.traits import Reads
 
 
 def flatten_elements(subscription: Subscription) -> Subscription:
@@ -68,7 +61,7 @@ def can_flatten(leaf: Element) -> bool:
     That excludes ``*``, tests of the structure of ``@``, and paths that may lie outside of a record's value.
     """
     for part, name in _list_names(leaf.where):
-        reads_structure = isinstance(part, RecordLeaf) and not isinstance(part, Compare | Near)
+        reads_structure = part.traits.reads is Reads.STRUCTURE
         if (name == SELF and reads_structure) or count_path(name) == SELF or fields_prefix(name) is not None:
             return False
     return not leaf.attribute.startswith("$")
@@ -119,18 +112,17 @@ def _is_monotone(part: Expression) -> bool:
     """Return whether a condition that holds for one element also holds for the values of all elements together."""
     if isinstance(part, And | Or):
         return all(map(_is_monotone, part.args))
-    if isinstance(part, _NOT_MONOTONE):
+    if isinstance(part, Not | RecordLeaf) or not part.traits.is_monotone:  # a record leaf is too costly to repeat
         return False
     name = base_attribute(part.attribute)
     return name != SELF and not is_computed(name)
 
 
-def _list_names(condition: Expression) -> Iterator[tuple[Expression, str]]:
+def _list_names(condition: Expression) -> Iterator[tuple[Leaf, str]]:
     """Yield each leaf that reads the element itself, once with each of its base attributes."""
     for leaf in iterate_tests(condition):
-        for field in _NAME_FIELDS:
-            if (attribute := getattr(leaf, field, None)) is not None:
-                yield leaf, base_attribute(attribute)
+        for attribute in inputs_of(leaf).values():
+            yield leaf, base_attribute(attribute)
 
 
 def _rename(node: Expression, path: str) -> Expression:
@@ -139,8 +131,8 @@ def _rename(node: Expression, path: str) -> Expression:
         return replace(node, args=tuple([_rename(arg, path) for arg in node.args]))
     if isinstance(node, Not):
         return Not(_rename(node.arg, path))
-    names: dict[str, Any] = {field: getattr(node, field, None) for field in _NAME_FIELDS}
-    return replace(node, **{field: _qualify(name, path) for field, name in names.items() if name is not None})
+    names: dict[str, Any] = {field: _qualify(attribute, path) for field, attribute in inputs_of(node).items()}
+    return replace(node, **names)
 
 
 def _qualify(attribute: Attribute, path: str) -> Attribute:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Iterable, Sequence
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, assert_never
 
 from tocsin.index.reference.oracle_keywords import keyword_terms, keywords_hold
 from tocsin.schemas.expression import (
@@ -26,6 +26,8 @@ from tocsin.schemas.expression import (
     Exists,
     ExplicitNull,
     Expression,
+    GeoBox,
+    GeoDistance,
     Glob,
     In,
     IsObject,
@@ -112,7 +114,9 @@ def leaf_holds(leaf: Leaf, event: Event) -> bool:
             return all(_among(value, values) for value in listed) and all(_among(value, listed) for value in values)
         case Range():
             return any(_inside(value, leaf) for value in values)
-    return any(_text_holds(leaf, value) for value in values if isinstance(value, str))
+        case Matches() | Glob() | StartsWith() | EndsWith() | Contains() | Version() | Cidr():
+            return any(_text_holds(leaf, value) for value in values if isinstance(value, str))
+    assert_never(leaf)
 
 
 def leaf_terms(leaf: In | Keywords, event: Event) -> list[tuple[Value, float, float]]:
@@ -199,7 +203,10 @@ def _record_holds(leaf: RecordLeaf, event: Event) -> bool:
         case Near():
             texts = (value for value, _ in leaf_values(event, leaf.attribute) if isinstance(value, str))
             return any(gap is not None and gap <= leaf.distance for gap in (smallest_gap(leaf, one) for one in texts))
-    return any(contains_point(leaf, point) for point in points_at(event.document(), leaf.attribute, leaf.lon_attribute))
+        case GeoDistance() | GeoBox():
+            points = points_at(event.document(), leaf.attribute, leaf.lon_attribute)
+            return any(contains_point(leaf, point) for point in points)
+    assert_never(leaf)
 
 
 def _derived(present: WeightedValues, function: Derive, time: int | None) -> WeightedValues:
@@ -227,7 +234,7 @@ def _weight(leaf: Any) -> float:
     return 1.0 if leaf.weight is None else float(leaf.weight)
 
 
-def _text_holds(leaf: Leaf, value: str) -> bool:
+def _text_holds(leaf: Matches | Glob | StartsWith | EndsWith | Contains | Version | Cidr, value: str) -> bool:
     match leaf:
         case Matches(_, pattern):
             return full_match(pattern, value)
@@ -247,7 +254,7 @@ def _text_holds(leaf: Leaf, value: str) -> bool:
             return key is not None and (equal is None or key == version_key(equal)) and _between(key, leaf, version_key)
         case Cidr(_, networks):
             return any(_in_network(value, network) for network in networks)
-    raise TypeError(f"{type(leaf).__name__} is not a leaf")
+    assert_never(leaf)
 
 
 def _folded(text: str, ignore_case: bool) -> str:

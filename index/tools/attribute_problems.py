@@ -12,9 +12,10 @@ import msgspec
 from tocsin.index.explain.hints import find_hint
 from tocsin.index.explain.wrong_types import wrong_type
 from tocsin.index.logic.flat_tree import flat_tree, is_leaf
-from tocsin.schemas.expression import SELF, AtLeast, Attribute, Compare, Derive, Distinct, Element, Expression, Leaf
+from tocsin.schemas.expression import SELF, Derive, Element, Expression, Leaf
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.functions.structure import element_events, fields_at, parents_of
+from tocsin.schemas.predicates import conditions_of, inputs_of
 from tocsin.schemas.records import Event
 
 MAX_SUGGESTIONS = 20
@@ -84,22 +85,16 @@ def tested_attributes(expression: Expression) -> list[str]:
 def _leaves(expression: Expression, scope: tuple[str, ...]) -> Iterator[tuple[Leaf, tuple[str, ...]]]:
     """Yield all predicates, nested ones too, each with the arrays to whose elements it applies, outermost first."""
     for node in flat_tree(expression).nodes:
-        if isinstance(node, AtLeast):
-            for arg in node.args:
-                yield from _leaves(arg, scope)
-        elif is_leaf(node):
+        if is_leaf(node):
             yield node, scope
-            if isinstance(node, Element):
-                yield from _leaves(node.where, (*scope, node.attribute))
+            for condition in conditions_of(node):
+                yield from _leaves(condition, (*scope, node.attribute) if isinstance(node, Element) else scope)
 
 
 def _tested_names(leaf: Leaf, scope: tuple[str, ...]) -> list[str]:
     """Return the full names of the attributes that a predicate reads. A bare ``*`` has no name."""
-    attributes: list[Attribute | None] = [getattr(leaf, "attribute", None), getattr(leaf, "lon_attribute", None)]
-    if isinstance(leaf, Compare | Distinct):
-        attributes.append(leaf.other)
     names = []
-    for attribute in attributes:
+    for attribute in inputs_of(leaf).values():
         while isinstance(attribute, Derive):
             attribute = attribute.of
         if attribute:

@@ -4,27 +4,40 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterable, Iterator, Sequence
+from typing import assert_never
 
 from tocsin.index.logic.attribute_names import base_attribute, count_path
-from tocsin.index.logic.flat_tree import flat_tree
+from tocsin.index.logic.flat_tree import iterate_tests
 from tocsin.schemas.expression import (
+    AtLeast,
     Cidr,
+    Compare,
     Contains,
     ContainsAll,
+    Distinct,
+    Element,
     EndsWith,
     EqualsSet,
     Exists,
+    ExplicitNull,
     Expression,
+    GeoBox,
+    GeoDistance,
     Glob,
     In,
+    IsObject,
     Keywords,
+    Leaf,
+    Matches,
     Near,
+    NotExists,
     NotIn,
     Range,
     StartsWith,
     Version,
     Within,
 )
+from tocsin.schemas.predicates import inputs_of
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.values import Value, distinct_values
 
@@ -35,7 +48,7 @@ MAX_VALUES = 3
 """Maximum number of values that an event takes from one list."""
 
 ANY_VALUE = 1
-"""The value used to satisfy ``exists``."""
+"""The value used for ``exists`` and for both sides of a comparison."""
 
 
 def probes(subscriptions: Sequence[Subscription], count: int, chance: random.Random) -> list[Event]:
@@ -68,14 +81,13 @@ def _probe(subscriptions: Iterable[Subscription], chance: random.Random) -> Even
 
 
 def _attribute_values(expression: Expression, chance: random.Random) -> Iterator[tuple[str, Value]]:
-    for node in flat_tree(expression).nodes:
-        attribute = getattr(node, "attribute", None)
-        if attribute is not None:
+    for leaf in iterate_tests(expression):
+        for attribute in inputs_of(leaf).values():
             name = base_attribute(attribute)  # functions are not inverted; the value is used as it is
-            yield from ((count_path(name) or name, value) for value in _values(node, chance))
+            yield from ((count_path(name) or name, value) for value in _values(leaf, chance))
 
 
-def _values(leaf: Expression, chance: random.Random) -> Sequence[Value]:
+def _values(leaf: Leaf, chance: random.Random) -> Sequence[Value]:
     """Return values that satisfy the leaf, or that it at least mentions."""
     match leaf:
         case In(values=values) | NotIn(values=values) | Within(values=values):
@@ -96,10 +108,11 @@ def _values(leaf: Expression, chance: random.Random) -> Sequence[Value]:
             return [" ".join([*(every or ()), *(some or ())[:1]])]
         case Near(first=first, second=second):
             return [f"{chance.choice(first)} {chance.choice(second)}"]
-        case Exists():
+        case Exists() | Compare() | Distinct():
             return [ANY_VALUE]
-        case _:
+        case NotExists() | Matches() | AtLeast() | Element() | ExplicitNull() | IsObject() | GeoDistance() | GeoBox():
             return []
+    assert_never(leaf)
 
 
 def _inside(lower: Value | None, upper: Value | None) -> list[Value]:

@@ -13,7 +13,8 @@ from typing import NamedTuple
 
 from tocsin.index.logic.attribute_names import base_attribute, count_path, fields_prefix
 from tocsin.index.logic.flat_tree import FlatTree, flat_tree, is_leaf
-from tocsin.schemas.expression import And, AtLeast, Expression, NotExists, NotIn, Or
+from tocsin.schemas.expression import And, Expression, Or
+from tocsin.schemas.predicates import inputs_of
 from tocsin.schemas.records import Subscription
 
 NAMED_ATTRIBUTES = 3
@@ -79,7 +80,7 @@ _ADVICE = {
 def _has_access_set(tree: FlatTree) -> list[bool]:
     """Return, for each node, whether it has an access set."""
     nodes, parents = tree
-    indexed = [isinstance(node, Or) or (is_leaf(node) and not isinstance(node, NotIn | NotExists)) for node in nodes]
+    indexed = [isinstance(node, Or) or (is_leaf(node) and not node.traits.is_negative) for node in nodes]
     for place in range(len(nodes) - 1, 0, -1):
         above = nodes[parents[place]]
         if isinstance(above, And):
@@ -123,7 +124,7 @@ def _subtree(tree: FlatTree, root: int) -> list[int]:
 def _names(tree: FlatTree, places: Iterable[int]) -> str:
     """Format the attribute names of the leaves among the given nodes for the advice."""
     leaves = [node for place in places if is_leaf(node := tree.nodes[place])]
-    bases = (base_attribute(leaf.attribute) for leaf in leaves if not isinstance(leaf, AtLeast))
+    bases = (base_attribute(attribute) for leaf in leaves for attribute in inputs_of(leaf).values())
     names = list(dict.fromkeys(count_path(name) or name for name in bases if fields_prefix(name) is None))
     more = ", …" if len(names) > NAMED_ATTRIBUTES else ""
     return f" values of {', '.join(names[:NAMED_ATTRIBUTES])}{more}" if names else ""

@@ -15,6 +15,7 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.expression import COUNT, FIELDS
 from tocsin.schemas.functions import arithmetic, texts, words
 from tocsin.schemas.functions.addresses import address_key
 from tocsin.schemas.functions.instants import (
@@ -28,6 +29,7 @@ from tocsin.schemas.functions.instants import (
 )
 from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.versions import version_key
+from tocsin.schemas.traits import Reads
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number, Value
 
 Args = tuple[Value, ...]
@@ -59,13 +61,20 @@ class Function(NamedTuple):
     check
         Returns a description of the problem with the arguments, or None if they are valid.
     apply
-        Returns zero or one result; ``words`` and ``~tokens`` can return several.
+        Returns zero or one result; ``words`` and ``~tokens`` can return several. It has no result unless the function
+        reads only values.
+    reads
+        The part of the event that it reads.
+    takes_instant
+        Whether it reads a string as a time.
     """
 
     takes: type
     usage: str
     check: Callable[[Args], str | None]
     apply: Callable[[Value, Args], tuple[Value, ...]]
+    reads: Reads = Reads.VALUES
+    takes_instant: bool = False
 
 
 def derived_values(function: str, args: Args, value: Value, time: int | None = None) -> tuple[Value, ...]:
@@ -85,7 +94,7 @@ def derived_values(function: str, args: Args, value: Value, time: int | None = N
     known = FUNCTIONS[function]
     if known.takes is (float if isinstance(value, str) else str) or isinstance(value, bool):
         return ()
-    if function == "age" and time is not None and (instant := parse_instant(str(value))) is not None:
+    if known.reads is Reads.TIME and time is not None and (instant := parse_instant(str(value))) is not None:
         return (arithmetic.divide(time - instant, age_unit(args)),)
     return known.apply(value, args)
 
@@ -199,6 +208,10 @@ def _present(result: Value | None) -> tuple[Value, ...]:
     return () if result is None else (result,)
 
 
+def _no_result(value: Value, args: Args) -> tuple[Value, ...]:
+    return ()
+
+
 def _zone(args: Args) -> tzinfo | None:
     return find_zone(str(args[0])) if args else None
 
@@ -216,7 +229,7 @@ def _calendar(name: str) -> Function:
         time = None if microseconds is None else to_datetime(microseconds, zone or UTC)
         return () if time is None else (read(time),)
 
-    return Function(str, f"{name}(attribute[, zone])", _optional_zone, apply)
+    return Function(str, f"{name}(attribute[, zone])", _optional_zone, apply, takes_instant=True)
 
 
 def _to_time(value: Value, args: Args) -> tuple[Value, ...]:
@@ -269,19 +282,21 @@ PUBLIC_FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
         "unaccent": _textual("unaccent(attribute)", words.unaccent),
         "words": Function(str, "words(attribute)", _no_args, lambda text, args: texts.tokens(str(text), "words")),
         **{part: _calendar(part) for part in CALENDAR_PARTS},
-        "to_time": Function(str, "to_time(attribute[, zone])", _optional_zone, _to_time),
-        "period_start": Function(str, "period_start(attribute)", _no_args, _period_start),
-        "age": Function(str, "age(attribute[, unit])", _optional_unit, lambda value, args: ()),  # needs a time
+        "to_time": Function(str, "to_time(attribute[, zone])", _optional_zone, _to_time, takes_instant=True),
+        "period_start": Function(str, "period_start(attribute)", _no_args, _period_start, takes_instant=True),
+        "age": Function(str, "age(attribute[, unit])", _optional_unit, _no_result, Reads.TIME, takes_instant=True),
         "from_epoch_seconds": _epoch("from_epoch_seconds", 1_000_000),
         "from_epoch_millis": _epoch("from_epoch_millis", 1_000),
         "to_number": Function(object, "to_number(attribute)", _no_args, lambda value, args: _present(to_number(value))),
     }
 )
-"""The functions that a subscription may use."""
+"""The functions that a subscription may apply to any attribute."""
 
 FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
     {
         **PUBLIC_FUNCTIONS,
+        COUNT: Function(object, "count(name)", _no_args, _no_result, Reads.STRUCTURE),
+        FIELDS: Function(object, "name.* or *", _no_args, _no_result, Reads.FIELDS),
         "~fold": _textual("~fold", texts.fold),
         "~reverse": _textual("~reverse", lambda text: text[::-1]),
         "~instant": _textual("~instant", parse_instant),
@@ -292,4 +307,7 @@ FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
         "~tokens": Function(str, "~tokens", lambda args: None, _tokens),  # only in segments of formats 1 to 5
     }
 )
-"""All functions, including the internal ones: case folding, reversal, sort keys, and tokens of a named analyser."""
+"""All functions: also those of a plain name, and the internal ones for case folding, reversal, sort keys and tokens."""
+
+NAME_FUNCTIONS: Final = frozenset(name for name, f in FUNCTIONS.items() if f.reads in (Reads.STRUCTURE, Reads.FIELDS))
+"""The functions that take a plain name instead of its values, and so are innermost."""

@@ -184,4 +184,6 @@ def _leaves(expression: Expression, limits: Limits, path: str) -> Iterator[tuple
 
 def _adds_level(node: Expression) -> bool:
     """Return whether a node counts as a nesting level. An empty AND or OR is a constant and does not."""
-    return isinstance(node, Not | Element | AtLeast) or (isinstance(node, And | Or) and bool(node.args))
+    if isinstance(node, And | Or):
+        return bool(node.args)
+    return isinstance(node, Not) or node.traits.conditions is not None

@@ -11,7 +11,7 @@ from typing import Any
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import COUNT, FIELDS, Attribute, Derive, Range, Version
-from tocsin.schemas.functions.derived import check_function
+from tocsin.schemas.functions.derived import NAME_FUNCTIONS, check_function
 from tocsin.schemas.limits import (
     Limits,
     describe_value,
@@ -50,18 +50,15 @@ def _check_functions(attribute: Attribute, path: str) -> tuple[str, str]:
                 f"functions are nested more than {MAX_DERIVE_DEPTH} deep; use fewer",
                 path,
             )
-        if attribute.function == COUNT and (attribute.args or not isinstance(attribute.of, str)):
-            raise ValidationError(
-                "derive.position",
-                f'"{COUNT}" takes only the name of an array, as in {COUNT}(tags); apply other functions to its result',
-                path,
-            )
-        if attribute.function not in (FIELDS, COUNT):
+        if attribute.function not in NAME_FUNCTIONS:
             check_function(attribute.function, attribute.args, path)
         elif attribute.args or not isinstance(attribute.of, str):
+            name = f"the name of an array, as in {COUNT}(tags)"
+            if attribute.function == FIELDS:
+                name = 'an attribute name, or "" for all'
             raise ValidationError(
                 "derive.position",
-                f'"{FIELDS}" takes only an attribute name, or "" for all; apply other functions to its result',
+                f'"{attribute.function}" takes only {name}; apply other functions to its result',
                 path,
             )
         attribute = attribute.of

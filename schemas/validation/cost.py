@@ -22,12 +22,13 @@ from typing import Any, Final
 
 import msgspec
 
-from tocsin.schemas import expression as nodes
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Attribute, Derive, Expression, Glob, Matches, Not, Or
+from tocsin.schemas.expression import And, Attribute, Derive, Expression, Glob, Matches, Near, Not, Or
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.functions.texts import glob_ignoring_case, glob_regex
 from tocsin.schemas.limits import NO_LIMITS, Limits
+from tocsin.schemas.predicates import PREDICATES
+from tocsin.schemas.traits import Evaluation
 from tocsin.schemas.validation.partial_matches import count_partial_matches
 
 INSTRUCTIONS_PER_UNIT: Final = 500
@@ -42,12 +43,7 @@ KEYWORD_CHARACTERS_PER_UNIT: Final = 1000
 _INSTRUCTIONS_PER_PARTIAL_MATCH: Final = 16
 """Assumed for a pattern that cannot be analysed. It is the ratio of ``.*[a-m].{500}x``."""
 
-_INDEXED: Final = frozenset(
-    {
-        *(nodes.In, nodes.NotIn, nodes.Range, nodes.Exists, nodes.NotExists, nodes.ContainsAll, nodes.Within),
-        *(nodes.EqualsSet, nodes.StartsWith, nodes.EndsWith, nodes.Contains, nodes.Version, nodes.Cidr, nodes.Keywords),
-    }
-)
+_INDEXED: Final = frozenset(kind for kind, traits in PREDICATES.items() if traits.evaluation is Evaluation.LOOKUP)
 """The leaves that cost only the functions of their attribute. Any other kind of leaf costs at least one unit."""
 
 _ACTIVE: ContextVar[CostMeter | None] = ContextVar("cost_meter", default=None)
@@ -143,7 +139,7 @@ class CostMeter:
             return _nested(node)
         if not self._is_new(node if isinstance(node, Derive) else id(node)):
             return []
-        keywords = node.first + node.second if isinstance(node, nodes.Near) else ()
+        keywords = node.first + node.second if isinstance(node, Near) else ()
         units = 1 + sum(map(len, keywords)) // KEYWORD_CHARACTERS_PER_UNIT
         self.upper_bound += units
         if isinstance(node, Derive):

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.expression import Attribute, Derive, Expression, Glob, Matches
+from tocsin.schemas.predicates import inputs_of, iterate_leaves
 
 MAX_WARNINGS: Final = 5
 
@@ -32,21 +33,17 @@ _IGNORES_CASE: Final = re.compile(r"\(\?[a-zA-Z]*i")
 def find_likely_mistakes(expression: Expression) -> list[str]:
     """Return up to `MAX_WARNINGS` distinct messages, each with a remedy, from left to right."""
     messages: dict[str, None] = {}
-    pending: list[Any] = [expression]
-    while pending and len(messages) < MAX_WARNINGS:
-        node = pending.pop()
-        if (attribute := getattr(node, "attribute", None)) is None:
-            pending += reversed(node.args) if hasattr(node, "args") else [node.arg]
-            continue
-        if hasattr(node, "where"):
-            pending.append(node.where)
-        for name in (attribute, getattr(node, "other", "")):
-            if not (isinstance(name, str) and name.isidentifier()) and name and (message := _position(name)):
+    for leaf in iterate_leaves(expression):
+        inputs = inputs_of(leaf)
+        for name in inputs.values():
+            if not (isinstance(name, str) and name.isidentifier()) and (message := _position(name)):
                 messages[message] = None
-        if isinstance(node, Glob) and (message := _backslash(node.pattern)):
+        if isinstance(leaf, Glob) and (message := _backslash(leaf.pattern)):
             messages[message] = None
-        if isinstance(attribute, Derive) and (message := _wrong_case(node, attribute)):
+        if isinstance(attribute := inputs.get("attribute"), Derive) and (message := _wrong_case(leaf, attribute)):
             messages[message] = None
+        if len(messages) >= MAX_WARNINGS:
+            break
     return list(messages)[:MAX_WARNINGS]
 
 

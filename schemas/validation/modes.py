@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Expression, In, Keywords, Not, NotExists, NotIn, Or
+from tocsin.schemas.expression import And, Expression, In, Keywords, Not, Or
 from tocsin.schemas.limits import format_number
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.validation.thresholds import to_weight_units
@@ -59,7 +59,7 @@ def _check_shape(expression: Expression, mode: str, path: str) -> None:
     for place, node in _arguments(expression, path):
         if isinstance(node, And | Or):
             raise ValidationError("mode.shape", f'"and" and "or" cannot be nested here; {rule}', place)
-        if isinstance(node, Not | NotIn | NotExists):
+        if isinstance(node, Not) or node.traits.is_negative:
             raise ValidationError(
                 "mode.shape",
                 f'"{node.__struct_config__.tag}" cannot be partly satisfied; {rule}, without negation',

@@ -3,11 +3,25 @@
 from __future__ import annotations
 
 import math
+from typing import assert_never
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import AtLeast, Compare, Distinct, GeoBox, GeoDistance, Near, RecordLeaf
+from tocsin.schemas.expression import (
+    AtLeast,
+    Compare,
+    Distinct,
+    Element,
+    ExplicitNull,
+    GeoBox,
+    GeoDistance,
+    IsObject,
+    Near,
+    RecordLeaf,
+)
 from tocsin.schemas.functions.texts import keyword_problem
 from tocsin.schemas.limits import Limits, format_number
+from tocsin.schemas.predicates import inputs_of
+from tocsin.schemas.traits import Reads
 from tocsin.schemas.validation.common import check_attribute, check_list, check_number
 
 MAX_DISTANCE = 1000
@@ -16,29 +30,33 @@ MAX_DISTANCE = 1000
 
 def check_record_leaf(leaf: RecordLeaf, limits: Limits) -> None:
     """Validate a leaf's own fields. `tocsin.schemas.validation.check` validates the expressions inside it."""
-    if isinstance(leaf, AtLeast):
-        if not 1 <= leaf.count <= len(leaf.args):
-            raise ValidationError(
-                "count.range",
-                f"the count must be from 1 to the number of conditions ({len(leaf.args):,}), but is "
-                f"{format_number(leaf.count)}; change the count or list more conditions",
-                ".count",
-            )
-    elif isinstance(leaf, Compare):
-        check_attribute(leaf.attribute, limits)
-        check_attribute(leaf.other, limits, ".other")
-    elif isinstance(leaf, Near):
-        _check_near(leaf, limits)
-    else:
-        _check_name(leaf.attribute, limits, ".attribute")
-        if isinstance(leaf, Distinct):
-            _check_name(leaf.other, limits, ".other")
-        if isinstance(leaf, GeoDistance | GeoBox):
-            _check_shape(leaf, limits)
+    check_input = _check_name if leaf.traits.reads is Reads.STRUCTURE else check_attribute
+    for field, attribute in inputs_of(leaf).items():
+        check_input(attribute, limits, f".{field}")
+    match leaf:
+        case AtLeast():
+            _check_count(leaf)
+        case Near():
+            _check_near(leaf, limits)
+        case GeoDistance() | GeoBox():
+            _check_shape(leaf)
+        case Element() | ExplicitNull() | IsObject() | Compare() | Distinct():
+            pass
+        case _:
+            assert_never(leaf)
+
+
+def _check_count(leaf: AtLeast) -> None:
+    if not 1 <= leaf.count <= len(leaf.args):
+        raise ValidationError(
+            "count.range",
+            f"the count must be from 1 to the number of conditions ({len(leaf.args):,}), but is "
+            f"{format_number(leaf.count)}; change the count or list more conditions",
+            ".count",
+        )
 
 
 def _check_near(leaf: Near, limits: Limits) -> None:
-    check_attribute(leaf.attribute, limits)
     for path, keywords in ((".first", leaf.first), (".second", leaf.second)):
         check_list(keywords, limits, path, "word", 'split it into several predicates joined by "or"')
         for index, keyword in enumerate(keywords):
@@ -64,9 +82,7 @@ def _check_name(name: object, limits: Limits, path: str) -> None:
     check_attribute(name, limits, path)
 
 
-def _check_shape(leaf: GeoDistance | GeoBox, limits: Limits) -> None:
-    if leaf.lon_attribute is not None:
-        _check_name(leaf.lon_attribute, limits, ".lon_attribute")
+def _check_shape(leaf: GeoDistance | GeoBox) -> None:
     if isinstance(leaf, GeoDistance):
         _check_degrees(leaf, ("lat", "lon"))
         check_number(leaf.meters, ".meters")

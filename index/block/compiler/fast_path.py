@@ -13,7 +13,7 @@ from itertools import permutations
 from tocsin.index.block.compiler.nodes import LiteralNode
 from tocsin.index.logic.attribute_names import base_attribute
 from tocsin.index.logic.normal_form import LeafKeys, PlainLeaf, can_score, is_plain_leaf
-from tocsin.schemas.expression import And, Expression, NotExists, NotIn, Or
+from tocsin.schemas.expression import And, Expression, Or
 
 NOT_PLAIN = 0
 """The form of an expression that is not a plain leaf."""
@@ -134,7 +134,7 @@ class FastPathReader:
         )
 
     def _negated(self, form: int) -> bool:
-        return isinstance(self._leaves[form], NotIn | NotExists)
+        return self._leaves[form].traits.is_negative
 
     def _subsumes(self, clauses: Sequence[list[int]], small: int, large: int) -> bool:
         """Return whether branch ``large`` is redundant: it implies branch ``small`` and has the same score."""

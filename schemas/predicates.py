@@ -1,0 +1,41 @@
+"""The table of predicates, and the parts of a leaf that its `Traits` name."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from types import MappingProxyType
+from typing import Final, get_args
+
+from tocsin.schemas.expression import And, Attribute, Expression, Leaf, Not, Or
+from tocsin.schemas.traits import Traits
+
+PREDICATES: Final[Mapping[type[Leaf], Traits]] = MappingProxyType({kind: kind.traits for kind in get_args(Leaf)})
+"""Every kind of leaf."""
+
+
+def inputs_of(leaf: Leaf) -> dict[str, Attribute]:
+    """Return the attributes that a leaf reads itself, by the name of its field."""
+    return {field: attribute for field in leaf.traits.inputs if (attribute := getattr(leaf, field)) is not None}
+
+
+def conditions_of(leaf: Leaf) -> tuple[Expression, ...]:
+    """Return the expressions that are nested in a leaf."""
+    if leaf.traits.conditions is None:
+        return ()
+    nested: Expression | tuple[Expression, ...] = getattr(leaf, leaf.traits.conditions)
+    return nested if isinstance(nested, tuple) else (nested,)
+
+
+def iterate_leaves(expression: Expression) -> Iterator[Leaf]:
+    """Yield the leaves from left to right, each followed by those that are nested in it."""
+    pending = [expression]
+    while pending:
+        node = pending.pop()
+        if isinstance(node, (And, Or)):
+            pending += reversed(node.args)
+        elif isinstance(node, Not):
+            pending.append(node.arg)
+        else:
+            yield node
+            if node.traits.conditions is not None:
+                pending += reversed(conditions_of(node))

@@ -1,0 +1,221 @@
+"""Every predicate and function has the traits that it declares, and gives the oracle's results on every route.
+
+A route is one of the ways in which the block engine evaluates a group of postings. The tests are generated from the
+tables of predicates and functions, so a new entry fails until it has an example here.
+"""
+
+import json
+from functools import cache
+
+import msgspec
+import numpy as np
+import pytest
+
+from tests.contract.support import expected, numbered, rows
+from tocsin.index.block.engine import BlockEngine
+from tocsin.index.block.side_indexes.lookup import PLAN
+from tocsin.index.block.traversal import all_matches, top_k
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.explain.evidence import evidence
+from tocsin.index.reference.oracle import leaf_holds
+from tocsin.schemas import expression as nodes
+from tocsin.schemas.codecs.json_event import decode_event
+from tocsin.schemas.expression import And, Derive, In, Not, Or, RecordLeaf
+from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.functions.derived import FUNCTIONS, NAME_FUNCTIONS
+from tocsin.schemas.predicates import PREDICATES, conditions_of, inputs_of
+from tocsin.schemas.records import Event
+from tocsin.schemas.traits import Evaluation, Reads
+from tocsin.schemas.values import distinct_values
+
+NOW = 1_777_622_400_000_000
+"""2026-05-01T08:00:00Z."""
+
+INSTANT, OTHER_INSTANT = "2026-05-01T07:30:15Z", "2025-02-04T01:02:03Z"
+
+# An example is a filter, an event that satisfies it, and an event that does not.
+PREDICATE_EXAMPLES = {
+    nodes.In: ("x in (1, 2)", {"x": 2}, {"x": 3}),
+    nodes.NotIn: ("x not in (1, 2)", {"x": 3}, {"x": 2}),
+    nodes.Range: ("1 < x < 3", {"x": 2}, {"x": 3}),
+    nodes.Exists: ("x exists", {"x": 0}, {"x": None}),
+    nodes.NotExists: ("x not exists", {"x": []}, {"x": 0}),
+    nodes.ContainsAll: ("x contains all (1, 2)", {"x": [1, 2]}, {"x": 1}),
+    nodes.Within: ("x within (1, 2)", {"x": 1}, {"x": [1, 3]}),
+    nodes.EqualsSet: ("x equals (1, 2)", {"x": [2, 1]}, {"x": [1, 2, 3]}),
+    nodes.Matches: ("x matches 'a+b'", {"x": "aab"}, {"x": "b"}),
+    nodes.StartsWith: ("x starts with 'ab'", {"x": "abc"}, {"x": "cab"}),
+    nodes.EndsWith: ("x ends with 'AB' ignore case", {"x": "cab"}, {"x": "abc"}),
+    nodes.Contains: ("x contains 'ab'", {"x": "cabc"}, {"x": "acb"}),
+    nodes.Glob: ("x glob 'a?c*'", {"x": "abcd"}, {"x": "acd"}),
+    nodes.Version: ("x version >= '1.10'", {"x": "1.11"}, {"x": "1.9"}),
+    nodes.Cidr: ("x in cidr '10.0.0.0/8'", {"x": "10.1.2.3"}, {"x": "11.1.2.3"}),
+    nodes.Keywords: ("x has 'red fox'", {"x": "a red fox"}, {"x": "a fox, red"}),
+    nodes.Element: ("any x where (u = 1 and v = 2)", {"x": [{"u": 1, "v": 2}, {}]}, {"x": [{"u": 1}, {"v": 2}]}),
+    nodes.AtLeast: (
+        "at least 3 of (x = 1, x = 2, x = 3, x = 4, x = 5, x = 6, x = 7, x = 8)",
+        {"x": [1, 3, 5]},
+        {"x": [1, 3]},
+    ),
+    nodes.ExplicitNull: ("x is explicit null", {"x": None}, {}),
+    nodes.IsObject: ("x is object", {"x": {}}, {"x": []}),
+    nodes.Compare: ("x < field(y)", {"x": 1, "y": 2}, {"x": 2, "y": 2}),
+    nodes.Distinct: ("x is distinct from field(y)", {"x": [1, 2], "y": [2, 1]}, {"x": [1, 2], "y": [1, 2]}),
+    nodes.Near: ("x has 'red' within 1 words of 'fox'", {"x": "red old fox"}, {"x": "red and old fox"}),
+    nodes.GeoDistance: ("point(x, y) within 1 km of (1, 2)", {"x": 1, "y": 2}, {"x": 2, "y": 1}),
+    nodes.GeoBox: ("x within box (0, 1, 2, 3)", {"x": [2, 1]}, {"x": [1, 3]}),
+}
+
+# A filter, and the values of x that do and do not satisfy it.
+FUNCTION_EXAMPLES = {
+    "mod": ("x % 3 = 1", 7, 8),
+    "add": ("x + 1 = 3", 2, 3),
+    "subtract": ("x - 1 = 3", 4, 3),
+    "multiply": ("x * 2 = 3", 1.5, 3),
+    "divide": ("x / 2 = 3", 6, 3),
+    "abs": ("abs(x) = 3", -3, 4),
+    "round": ("round(x) = 3", 2.5, 2.4),
+    "floor": ("floor(x) = 3", 3.9, 2.9),
+    "ceil": ("ceil(x) = 3", 2.1, 3.1),
+    "lower": ("lower(x) = 'é'", "É", "e"),
+    "upper": ("upper(x) = 'É'", "é", "E"),
+    "substring": ("substring(x, 2, 1) = 'b'", "abc", "bca"),
+    "length": ("length(x) = 2", "éé", "é"),
+    "unaccent": ("unaccent(x) = 'e'", "é", "a"),
+    "words": ("words(x) = 'fox'", "a Fox", "foxes"),
+    **{
+        part: (f"{part}(x) = {value}", INSTANT, OTHER_INSTANT)
+        for part, value in [
+            *(("year", 2026), ("month", 5), ("day", 1), ("weekday", 5), ("week", 18)),
+            *(("hour", 7), ("minute", 30), ("second", 15)),
+        ]
+    },
+    "to_time": ("to_time(x) > time '2026-01-01'", "2026-05-01 10:00", "2025-05-01 10:00"),
+    "period_start": ("period_start(x) > time '2026-01-01'", "2026-05", "2025"),
+    "age": ("age(x, 'hours') < 1", INSTANT, OTHER_INSTANT),
+    "from_epoch_seconds": ("from_epoch_seconds(x) > time '2026-01-01'", NOW // 10**6, 0),
+    "from_epoch_millis": ("from_epoch_millis(x) > time '2026-01-01'", NOW // 10**3, NOW // 10**6),
+    "to_number": ("to_number(x) = 3", "3.0", "three"),
+    "count": ("count(x) = 2", [1, 1], [1]),
+    "fields": ("x.* = 1", {"u": {"v": 1}}, 1),
+}
+
+USER_FUNCTIONS = [name for name in FUNCTIONS if not name.startswith("~")]
+CASES = [*PREDICATES, *USER_FUNCTIONS]
+
+WORDS = 32
+POSTINGS = 100
+"""A group must be this long, and its masks this wide, to be evaluated sparsely."""
+
+ROUTES = {"scalar": (1, 0), "sparse": (4, 0), "dense": (40, 0), "top-k scalar": (1, 3), "top-k dense": (40, 3)}
+"""The number of events in a block, and their top-k, that lead to each route."""
+
+
+def name_of(case):
+    return getattr(case, "__name__", case)
+
+
+def example(case):
+    """Return the leaf of a case, and the events for which it is true and false."""
+    if case in PREDICATES:
+        text, *records = PREDICATE_EXAMPLES[case]
+    else:
+        text, *values = FUNCTION_EXAMPLES[case]
+        records = [{"x": value} for value in values]
+    return parse_filter(text), *(decode_event(json.dumps(record | {"key": 0}).encode(), NOW) for record in records)
+
+
+def depends_on_structure(leaf, *events):
+    """Return whether a result changes if each attribute holds just the sorted list of its values."""
+    sources = [{name: sorted(values) for name, values in event.attributes.items()} for event in events]
+    flat = [msgspec.structs.replace(event, source=source) for event, source in zip(events, sources, strict=True)]
+    return [leaf_holds(leaf, event) for event in flat] != [leaf_holds(leaf, event) for event in events]
+
+
+@pytest.mark.parametrize("kind", PREDICATES, ids=name_of)
+def test_a_predicate_has_the_traits_that_it_declares(kind):
+    traits, (leaf, true, false) = PREDICATES[kind], example(kind)
+    assert type(leaf) is kind
+    assert (leaf_holds(leaf, true), leaf_holds(leaf, false)) == (True, False)
+    fields = {field: getattr(leaf, field) for field in kind.__struct_fields__}
+    assert inputs_of(leaf) == {field: value for field, value in fields.items() if value in ("x", "y")}
+    assert bool(conditions_of(leaf)) == ("op" in str(msgspec.to_builtins(fields)))
+    assert traits.scores_values == ("weights" in fields)
+    assert traits.is_negative == leaf_holds(leaf, Event({}, source={}))
+    assert (traits.evaluation is Evaluation.SIDE_INDEX) == isinstance(leaf, RecordLeaf)
+    assert (traits.evaluation is Evaluation.SIDE_INDEX) == (PLAN in BlockEngine().build(numbered([leaf])))
+    assert (traits.evaluation is Evaluation.PATTERN) == ("pattern" in fields)
+    if traits.reads is not Reads.STRUCTURE:
+        assert not depends_on_structure(leaf, true, false)
+    if traits.reads is Reads.VALUES and not traits.conditions:
+        more = {name: distinct_values([*true.attributes.get(name, ()), *own]) for name, own in false.attributes.items()}
+        assert traits.is_monotone == leaf_holds(leaf, Event(true.attributes | more))
+    assert evidence(leaf, true) != evidence(leaf, false)
+
+
+@pytest.mark.parametrize("name", USER_FUNCTIONS)
+def test_a_function_has_the_traits_that_it_declares(name):
+    function, (leaf, true, false) = FUNCTIONS[name], example(name)
+    assert leaf.attribute == Derive(name, "x", leaf.attribute.args)
+    assert (leaf_holds(leaf, true), leaf_holds(leaf, false)) == (True, False)
+    assert (function.reads is Reads.TIME) != leaf_holds(leaf, msgspec.structs.replace(true, time=None))
+    assert (function.reads is Reads.STRUCTURE) == depends_on_structure(leaf, true, false)
+    if name not in NAME_FUNCTIONS:
+        assert function.takes in (object, str if isinstance(true.attributes["x"][0], str) else float)
+        assert function.takes_instant == str(true.attributes["x"][0]).startswith("2026-")
+
+
+@pytest.fixture
+def routes(monkeypatch):
+    """The routes that have run in the test's index, as the buffers of the compiled traversals show them."""
+    seen = set()
+
+    def spy_on(module, name, prefix):
+        traverse = getattr(module, name)
+
+        def spy(lanes, context, *rest):
+            mask, cursor = context.buffers.scratch.mask, context.buffers.cursor
+            mask[:] = ~np.uint64(0)  # only dense evaluation writes it
+            result = traverse(lanes, context, *rest)
+            is_sparse = not prefix and cursor[all_matches._CREDIT] != 64 * all_matches._UNDECIDED_PENALTY
+            if len(context.postings.record_head) >= POSTINGS:  # not the index inside a side index
+                seen.add(prefix + ("sparse" if is_sparse else "scalar" if mask.all() else "dense"))
+            return result
+
+        monkeypatch.setattr(module, name, spy)
+
+    spy_on(all_matches, "find_hits", "")
+    spy_on(top_k, "find_top_k", "top-k ")
+    return seen
+
+
+@cache
+def population_of(case):
+    """Return one long group whose programs test the leaf and its negation, and the segment's arrays."""
+    leaf = example(case)[0]
+    tests = [Not(leaf) if number % 2 else leaf for number in range(POSTINGS)]
+    group = [And((In("key", (0,)), Or((test, In("other", (number,)))))) for number, test in enumerate(tests)]
+    population = numbered([*group, In("key", tuple(range(1, 3000)))])  # which makes the key look selective
+    return population, BlockEngine().build(population)
+
+
+@pytest.mark.parametrize("case", CASES, ids=name_of)
+def test_every_route_gives_the_oracles_results(case, routes):
+    (population, parts), (_, *events) = population_of(case), example(case)
+    matcher = BlockEngine(WORDS).open(parts)
+    answers = [expected(population, [event]) for event in events]
+    for route, (size, top) in ROUTES.items():
+        for chosen in [[0], [1]] if size == 1 else [[0, 1] * (size // 2)]:
+            routes.clear()
+            block = EventBlock.from_events([msgspec.structs.replace(events[i], top=top or None) for i in chosen])
+            wanted = [(place, *row[1:]) for place, i in enumerate(chosen) for row in answers[i][: top or None]]
+            assert rows(matcher, block) == wanted, route
+            assert routes == {route}
+
+
+@pytest.mark.parametrize("case", CASES, ids=name_of)
+def test_a_predicate_selects_its_own_postings(case):
+    leaf, *events = example(case)
+    population = numbered([leaf, Not(leaf)])
+    matcher = BlockEngine().open(BlockEngine().build(population))
+    assert rows(matcher, EventBlock.from_events(events)) == expected(population, events)
