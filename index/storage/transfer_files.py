@@ -44,11 +44,26 @@ def reading(file: str) -> Iterator[Path]:
         yield Path(file)
 
 
-def remove_all(folder: str, suffix: str) -> None:
-    """Remove a folder's files whose names end in ``suffix``."""
-    location = _remote_folder(folder) if SCHEME in folder else Path(folder)
-    for name in files.names(location, suffix):
-        files.remove(location / name)
+def names(folder: str, suffix: str) -> list[str]:
+    """Return the names of a folder's files that end in ``suffix``."""
+    return files.names(_folder(folder), suffix)
+
+
+def remove(file: str) -> None:
+    """Remove a file if it exists."""
+    files.remove(_remote_file(file) if SCHEME in file else Path(file))
+
+
+def remove_all(folder: str, suffix: str | tuple[str, ...]) -> None:
+    """Remove a folder's files whose names end in ``suffix``, or in one of several."""
+    location = _folder(folder)
+    for name in files.names(location):
+        if name.endswith(suffix):
+            files.remove(location / name)
+
+
+def _folder(folder: str) -> files.Location:
+    return _remote_folder(folder) if SCHEME in folder else Path(folder)
 
 
 def _remote_file(url: str) -> RemotePath:

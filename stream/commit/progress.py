@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
+from collections import Counter
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.offsets import Offsets, covers
@@ -14,14 +15,28 @@ class Stopping(Exception):
 
 
 class IndexProgress:
-    """The latest published index version and its indexed offsets of the subscriptions topic. Thread-safe."""
+    """The latest published index version and its indexed offsets of the subscriptions topic. Thread-safe.
+
+    Attributes
+    ----------
+    steps
+        Increases whenever indexing advances, also within a micro-batch.
+    awaited_steps
+        Increases whenever indexing advances towards offsets that a thread is waiting for.
+    activity
+        Describes how far a long micro-batch is. It is empty if none is running.
+    """
 
     def __init__(self, version: int, absorbed: Offsets) -> None:
         self._changed = threading.Condition()
         self._version = version
         self._indexed = dict(absorbed)
         self._stopping = False
-        self._pauses = 0
+        self._restarts = 0
+        self._partition_steps = Counter[int]()
+        self._common_steps = 0
+        self.steps = self.awaited_steps = 0
+        self.activity = ""
 
     @property
     def version(self) -> int:
@@ -39,8 +54,28 @@ class IndexProgress:
         """Record a newly published version and wake the waiting micro-batches."""
         with self._changed:
             self._version = max(version, self._version)
+            if not covers(self._indexed, absorbed):
+                self.advance(absorbed)
             self._indexed.update(absorbed)
             self._changed.notify_all()
+
+    def advance(self, end: Offsets) -> None:
+        """Record a step of the micro-batch that ends at ``end``.
+
+        It counts only for the partitions that the micro-batch reads, so that a wait for another one still times out.
+        Work on offsets that are indexed already holds up all partitions, and counts for all.
+        """
+        with self._changed:
+            partitions = self._partitions_behind(end)
+            self._partition_steps.update(partitions)
+            self._common_steps += not partitions
+            self.steps += 1
+            self._changed.notify_all()
+
+    def restart_timeouts(self) -> None:
+        """Restart the timeouts of all waiters, although indexing has not advanced."""
+        with self._changed:
+            self._restarts += 1
 
     def stop(self) -> None:
         """Make all current and future waits raise `Stopping`."""
@@ -72,7 +107,7 @@ class IndexProgress:
         """
         deadline = time.monotonic() + seconds
         with self._changed:
-            self._pauses += 1
+            self.restart_timeouts()
             while not self._stopping and (left := deadline - time.monotonic()) > 0:
                 self._changed.wait(left)
             if self._stopping:
@@ -86,20 +121,21 @@ class IndexProgress:
         Stopping
             The job is stopping.
         TocsinError
-            The wait took longer than ``seconds``.
+            Indexing made no progress for ``seconds``.
         """
         with self._changed:
             if not self.reaches(end, seconds):
                 raise TocsinError(
-                    f"the subscriptions topic was not indexed up to offsets {end} within {seconds:g} s (indexed so "
-                    f"far: {self._indexed}); restart the job with a larger job.causality_timeout_seconds"
+                    f"indexing has made no progress for {seconds:g} s; events wait for the subscriptions topic up to "
+                    f"offsets {end}, and it is indexed up to {self._indexed}; look for the cause in the log, or "
+                    "restart the job with a larger job.causality_timeout_seconds"
                 )
             return self._version
 
-    def reaches(self, end: Offsets, seconds: float) -> bool:
+    def reaches(self, end: Offsets, seconds: float, restarts: bool = True) -> bool:
         """Wait up to ``seconds`` until all records below ``end`` are indexed; return whether they are.
 
-        A concurrent `pause` restarts the timeout.
+        With ``restarts``, the time counts from the last step towards ``end``, or from the last `pause`.
 
         Raises
         ------
@@ -108,14 +144,25 @@ class IndexProgress:
         """
         deadline = time.monotonic() + seconds
         with self._changed:
-            pauses = self._pauses
-            while not covers(self._indexed, end):
-                if pauses != self._pauses:
-                    pauses, deadline = self._pauses, time.monotonic() + seconds
+            awaited = self._partitions_behind(end)
+            seen_steps, seen_restarts = self._count_steps(awaited), self._restarts
+            while awaited:
                 left = deadline - time.monotonic()
                 if self._stopping:
                     raise Stopping
                 if left <= 0:
                     return False
                 self._changed.wait(left)
+                has_advanced = self._count_steps(awaited) != seen_steps
+                self.awaited_steps += has_advanced
+                if restarts and (has_advanced or self._restarts != seen_restarts):
+                    deadline = time.monotonic() + seconds
+                awaited = self._partitions_behind(end)
+                seen_steps, seen_restarts = self._count_steps(awaited), self._restarts
             return True
+
+    def _partitions_behind(self, end: Offsets) -> list[int]:
+        return [partition for partition, offset in end.items() if offset > self._indexed.get(partition, 0)]
+
+    def _count_steps(self, partitions: list[int]) -> int:
+        return self._common_steps + sum(self._partition_steps[partition] for partition in partitions)

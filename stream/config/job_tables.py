@@ -38,8 +38,8 @@ class Metrics(msgspec.Struct, frozen=True, kw_only=True):
     stall_seconds: Annotated[
         Seconds,
         Meta(
-            description="How long a micro-batch may run without committing anything before /healthz and /readyz "
-            "report the job as stalled. Set it above the duration of the slowest normal micro-batch."
+            description="How long a micro-batch may run without progress before /healthz and /readyz "
+            "report the job as stalled. Set it above the duration of the slowest normal micro-batch of events."
         ),
     ] = 120.0
 
@@ -128,8 +128,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     causality_timeout_seconds: Annotated[
         Seconds,
         Meta(
-            description="How long a micro-batch of events waits for previously acknowledged subscriptions to be "
-            "indexed. The job exits with an error after this time."
+            description="How long a micro-batch of events waits for previously acknowledged subscriptions while "
+            "indexing makes no progress. The job exits with an error after this time."
         ),
     ] = 120.0
     metrics_interval_seconds: Annotated[Seconds, Meta(description="Interval between metrics lines in the log.")] = 5.0

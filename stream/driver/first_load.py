@@ -39,13 +39,14 @@ def await_load(
         The query has failed, or Spark's JVM has exited.
     """
     total, began = lag(end, progress.indexed), monotonic()
-    while not progress.reaches(end, 1.0):
+    while not progress.reaches(end, 1.0, restarts=False):
         queries.check()
         if stop.requested:
             raise Stopping
         left = lag(end, progress.indexed)
         rate = (total - left) / (monotonic() - began)
-        tell(f"loading subscriptions, {left:,} records to go" + (f", {rate:,.0f} per second" if rate else ""))
+        summary = f"loading subscriptions, {left:,} records to go" + (f", {rate:,.0f} per second" if rate else "")
+        tell(f"{summary}; {activity}" if (activity := progress.activity) else summary)
 
 
 def await_workers(awake: Thread, queries: RunningQueries, stop: StopRequest) -> None:

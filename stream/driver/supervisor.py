@@ -85,8 +85,10 @@ class Supervisor:
 
     def _watch_batches(self) -> None:
         outputs = {SUBSCRIPTIONS: self.prepared.subscriptions_output, EVENTS: self.prepared.events_output}
+        progress = self.prepared.progress
+        steps = {SUBSCRIPTIONS: progress.steps, EVENTS: progress.awaited_steps}
         for (query, output), batch in zip(outputs.items(), self.queries.running_batches(), strict=True):
-            warning = self.state.stalls.observe(query, batch, output.committed)
+            warning = self.state.stalls.observe(query, batch, output.committed, steps[query])
             if warning is not None:
                 self.reporter.log(warning)
 
@@ -116,6 +118,8 @@ class Supervisor:
         indexed, subscriptions_end = progress.indexed, self.ends.of(subscriptions)
         self.prepared.removals.update(indexed, subscriptions_end)
         self.instruments.lag(subscriptions, subscriptions_end, indexed)
+        if activity := progress.activity:
+            self.reporter.log(f"indexing subscriptions, {lag(subscriptions_end, indexed):,} records to go; {activity}")
         if self.alerts is not None and (alert_lag := self.alerts.lag()) is not None:
             self.instruments.lag(*alert_lag)
         self.reporter.report(

@@ -35,7 +35,7 @@ class Health(msgspec.Struct, frozen=True):
     alive, ready
         Whether the main loop and the micro-batches make progress, and whether events are being matched.
     stalled_seconds
-        The longest time for which a running micro-batch has committed nothing.
+        The longest time for which a running micro-batch has made no progress.
     """
 
     job: str

@@ -164,7 +164,7 @@ class Instruments:
             self._phases.labels(query, phase).observe(nanoseconds / 1e9)
 
     def stalled(self, query: str, seconds: float) -> None:
-        """Set the time for which a query's running micro-batch has committed nothing."""
+        """Set the time for which a query's running micro-batch has made no progress."""
         self._stalled.labels(query).set(seconds)
 
     def records(self, query: str, counts: Counts) -> None:

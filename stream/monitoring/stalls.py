@@ -18,12 +18,13 @@ _REMEDY = (
 class _Running(NamedTuple):
     batch: int
     committed: Offsets
+    steps: int
     since: float
     is_logged: bool = False
 
 
 class StallDetector:
-    """Measures how long each query's running micro-batch has committed nothing. An idle query is not stalled.
+    """Measures how long each query's running micro-batch has made no progress. An idle query is not stalled.
 
     One thread calls `observe`, and any thread may call the other methods.
 
@@ -40,15 +41,18 @@ class StallDetector:
         self._instruments = instruments
         self._running: dict[str, _Running] = {}
 
-    def observe(self, query: str, batch: int | None, committed: Offsets) -> str | None:
-        """Record a query's running micro-batch, if any, and its committed offsets. Return a warning once per stall."""
+    def observe(self, query: str, batch: int | None, committed: Offsets, steps: int = 0) -> str | None:
+        """Record a query's running micro-batch, if any. Return a warning once per stall.
+
+        A change of its ``committed`` offsets, or of the ``steps`` of indexing that it depends on, is progress.
+        """
         if batch is None:
             self._running.pop(query, None)
             self._instruments.stalled(query, 0.0)
             return None
         now, running = time.monotonic(), self._running.get(query)
-        if running is None or (running.batch, running.committed) != (batch, committed):
-            running = self._running[query] = _Running(batch, committed.copy(), now)
+        if running is None or (running.batch, running.committed, running.steps) != (batch, committed, steps):
+            running = self._running[query] = _Running(batch, committed.copy(), steps, now)
         self._instruments.stalled(query, now - running.since)
         if running.is_logged or now - running.since < self._limit:
             return None
@@ -56,7 +60,7 @@ class StallDetector:
         return _describe(query, running) + (f"; {_REMEDY}" if query == EVENTS else "")
 
     def seconds(self) -> float:
-        """Return the longest time for which a running micro-batch has committed nothing."""
+        """Return the longest time for which a running micro-batch has made no progress."""
         return max((time.monotonic() - running.since for running in self._running.copy().values()), default=0.0)
 
     def problem(self) -> str | None:

@@ -14,8 +14,9 @@ from tocsin.index.indexing.writer import IndexWriter
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.checkpoint import batch_end_offsets
 from tocsin.stream.commit.output import CommitResult
-from tocsin.stream.common.offsets import covers
+from tocsin.stream.common.offsets import Offsets, covers
 from tocsin.stream.queries.batches import QueryBatches
+from tocsin.stream.queries.indexing_watch import IndexingWatch
 from tocsin.stream.queries.worker_pass import map_partitions, pass_through_workers
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import StateStore
@@ -40,22 +41,27 @@ class SubscriptionBatches(QueryBatches):
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Index one micro-batch; safe to run again."""
-        started = perf_counter_ns()
         end = batch_end_offsets(self.checkpoint, batch, self.task.topic)
+        watch = IndexingWatch(self.progress, self.task.spool.folder, end)
+        with watch.running():
+            self._index(frame, batch, end, watch)
+
+    def _index(self, frame: DataFrame, batch: int, end: Offsets, watch: IndexingWatch) -> None:
+        started = perf_counter_ns()
         # A stop can come before Spark records a finished micro-batch. Decoding it again would hold up the events.
         if self.progress.version and covers(self.progress.indexed, end) and self.output.covers(end):
-            self._state.maintain(end)
+            self._state.maintain(end, watch.advance)
             return
         task = msgspec.structs.replace(self.task, committed=self.output.committed)
         results = pass_through_workers(
             frame,
             lambda: self.reread.frame(frame.sparkSession, batch, end),
-            lambda frame: _plan(frame, task),
+            lambda frame: _plan(frame, task, watch),
             self.progress,
             self.say,
         )
         workers_done = perf_counter_ns()
-        version, letters = self._state.apply(task, results, end)
+        version, letters = self._state.apply(task, results, end, watch.advance)
         failpoints.reach("subscriptions.published")
         self.progress.published(version, end)
         published = perf_counter_ns()
@@ -63,7 +69,7 @@ class SubscriptionBatches(QueryBatches):
         if letters:
             committed = CommitResult(0.0, Counter()) if committed is None else committed
             committed.dead_letters.update(letters)
-        self._state.maintain(end)
+        self._state.maintain(end, watch.advance)
         self.metrics.indexed(
             rows.total_counts(results),
             committed,
@@ -77,7 +83,8 @@ class SubscriptionBatches(QueryBatches):
         return self.state or SubscriptionState(StateStore(None), Changelog(self.output, enabled=False), self.writer)
 
 
-def _plan(frame: DataFrame, task: indexer.IndexTask) -> DataFrame:
+def _plan(frame: DataFrame, task: indexer.IndexTask, watch: IndexingWatch) -> DataFrame:
     """Build the plan for one pass, after deleting the previous pass's spool files."""
     spool.clear(task.spool.folder)
+    watch.follow_tasks()
     return map_partitions(frame, partial(indexer.index_records, task))

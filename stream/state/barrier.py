@@ -57,7 +57,7 @@ class Barrier:
                 if covers(progress.indexed, self.offsets):
                     yield
                     return
-            progress.sleep(0.1)
+            progress.reaches(self.offsets, 0.1, restarts=False)
             if time.monotonic() > logged_at + LOG_SECONDS:
                 logged_at = time.monotonic()
                 log(

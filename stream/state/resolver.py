@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 import msgspec
@@ -26,6 +26,9 @@ from tocsin.stream.workers.transaction_parts import rows_of
 _letter_decoder = msgspec.msgpack.Decoder(DeadLetter)
 
 _CHANGE = int(Kind.CHANGE)  # compared with every row, which is faster without the enum
+
+Advance = Callable[[int], None]
+"""Called after each step of a long operation, with the number of ids that the step has recorded in the state."""
 
 
 @dataclass
@@ -62,9 +65,10 @@ class _Contest:
 class Resolver:
     """Resolves one micro-batch. It streams the tasks' entries, and keeps only the contested ones in memory."""
 
-    def __init__(self, store: StateStore, changelog: Changelog) -> None:
+    def __init__(self, store: StateStore, changelog: Changelog, advance: Advance = lambda _: None) -> None:
         self._store = store
         self._changelog = changelog
+        self._advance = advance
         self._result = Resolution()
         self._uncontested: dict[bytes, int] = {}  # id to the partition of the task that indexed it
         self._contested: dict[bytes, _Contest] = defaultdict(_Contest)
@@ -91,6 +95,7 @@ class Resolver:
         letter, known = _letter_decoder.decode(value), self._store.get([id_]).get(id_, Entry())
         if letter.offset > known.read.get(letter.partition, -1):
             self._changelog.put_dead_letter(value)
+        self._advance(0)
 
     def _merge(self, changes: Sequence[tuple[bytes, bytes]]) -> None:
         """Merge encoded entries. That of a new id, as in an initial load, is stored and written as it came."""
@@ -114,6 +119,7 @@ class Resolver:
                 self._uncontested[id_] = task
         self._store.put_encoded(updated)
         self._changelog.put_encoded((id_, value) for id_, value, _ in updated)
+        self._advance(len(changes))
 
     def _decide(self) -> Resolution:
         result, contested = self._result, list(self._contested)
@@ -122,6 +128,7 @@ class Resolver:
         for start in range(0, len(contested), IDS_AT_ONCE):
             for id_, entry in self._store.get(contested[start : start + IDS_AT_ONCE]).items():
                 self._decide_contest(id_.decode(), entry, self._contested[id_])
+            self._advance(0)
         return result
 
     def _decide_contest(self, id_: str, entry: Entry, contest: _Contest) -> None:

@@ -23,7 +23,7 @@ from tocsin.stream.common.offsets import Offsets, at_least, covers
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.state.changelog import Changelog
-from tocsin.stream.state.resolver import Resolver
+from tocsin.stream.state.resolver import Advance, Resolver
 from tocsin.stream.state.store import Position, StateStore
 from tocsin.stream.workers import indexer
 from tocsin.stream.workers.entries import Entry
@@ -93,7 +93,11 @@ class SubscriptionState:
         self._store.close()
 
     def apply(
-        self, task: indexer.IndexTask, results: Sequence[pa.RecordBatch], end: Offsets
+        self,
+        task: indexer.IndexTask,
+        results: Sequence[pa.RecordBatch],
+        end: Offsets,
+        advance: Advance = lambda _: None,
     ) -> tuple[int, Counter[tuple[str, str]]]:
         """Record the indexing tasks' results and publish them; safe to run again.
 
@@ -106,14 +110,16 @@ class SubscriptionState:
         """
         self._writer.latest()  # a removed index directory gives a clearer error here than in the database
         with self._store.transaction():
-            resolution = Resolver(self._store, self._changelog).resolve(results)
-            restored = self._restore(task, resolution.missing)
+            resolution = Resolver(self._store, self._changelog, advance).resolve(results)
+            restored = self._restore(task, resolution.missing, advance)
             if any(part.atomic for part in resolution.parts):
                 self.barrier.advance()
             self._advance(end)
             letters = self._changelog.flush()
         failpoints.reach("subscriptions.recorded")
-        options = replace(IN_EFFECT, warn=lambda warning: self._log(f"warning: {warning}"))
+        options = replace(
+            IN_EFFECT, warn=lambda warning: self._log(f"warning: {warning}"), advance=lambda _: advance(0)
+        )
         parts = [*resolution.parts, *indexer.write_shards(task, -1, restored, options)]
         segments = [part.segment for part in parts if part.segment is not None]
         excluded = {part.segment.name: resolution.excluded[part.partition] for part in parts if part.segment}
@@ -126,11 +132,17 @@ class SubscriptionState:
             status.position = Position(status.position.source, offsets, not covers(offsets, self.barrier.offsets))
             self._changelog.put_position(status.position)
 
-    def _restore(self, task: indexer.IndexTask, missing: Mapping[str, Entry]) -> dict[str, Subscription]:
+    def _restore(
+        self, task: indexer.IndexTask, missing: Mapping[str, Entry], advance: Advance
+    ) -> dict[str, Subscription]:
         """Decode the subscriptions that the index lacks. They were accepted once, so no limit applies to them."""
-        indexed = {found.id: encode_subscription(found) for found in self._writer.subscriptions(list(missing))}
+        indexed = {}
+        for found in self._writer.subscriptions(list(missing)):
+            indexed[found.id] = encode_subscription(found)
+            advance(0)
         engine, restored = engine_named(task.engine), {}
         for id_, entry in missing.items():
+            advance(0)
             if entry.record is None or indexed.get(id_) == entry.record:
                 continue
             try:
@@ -141,7 +153,7 @@ class SubscriptionState:
                 self._changelog.put_dead_letter(msgspec.msgpack.encode(letter))
         return restored
 
-    def maintain(self, indexed: Offsets) -> None:
+    def maintain(self, indexed: Offsets, advance: Advance = lambda _: None) -> None:
         """Drop what is no longer needed, at most once in `MAINTENANCE_SECONDS`.
 
         Both steps need an index that has caught up with a *horizon*: an end of the topic that was fetched after the
@@ -161,15 +173,16 @@ class SubscriptionState:
             status = self._store.status
             status.restored = topics.state_end()
             if not status.reconciled:
-                self._drop_unindexed()
+                self._drop_unindexed(advance)
                 status.reconciled = True
             # A deletion is remembered for a while, because an older write can still arrive in another partition.
             while expired := self._store.deleted_before(self._horizon_at - topics.retention_seconds):
                 self._store.delete(expired)
                 self._changelog.delete(expired)
+                advance(0)
             self._changelog.flush()
 
-    def _drop_unindexed(self) -> None:
+    def _drop_unindexed(self, advance: Advance) -> None:
         """Delete the ids that a rebuild did not find in the topic: their tombstones expired before they were read."""
         for ids in self._writer.absent(self._store.ids()):
             live = {id_: entry for id_, entry in self._store.get(ids).items() if entry.is_live}
@@ -178,3 +191,4 @@ class SubscriptionState:
             dropped = [(id_, drop(entry)) for id_, entry in live.items()]
             self._store.put(dropped, time.time())
             self._changelog.put(dropped)
+            advance(0)

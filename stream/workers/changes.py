@@ -69,14 +69,15 @@ class Changes:
             self.add(id_, Entry(entry.read) if _position(entry) in errors else entry, subscription)
         return errors
 
-    def as_rows(self) -> Iterator[pa.RecordBatch]:
-        """Yield the entries with their records, in pieces of bounded size."""
+    def as_rows(self, advance: Callable[[], None]) -> Iterator[pa.RecordBatch]:
+        """Yield the entries with their records, in pieces of bounded size. ``advance`` is called for each entry."""
         keys, values, size = list[bytes](), list[bytes](), 0
         for id_, entry in self.entries.items():
             subscription = self.latest.get(id_)
             record = None if subscription is None else encode_subscription(subscription)
             key = id_.encode()
             value = encode_entry(Entry(entry.read, entry.partition, entry.offset, entry.timestamp, record))
+            advance()
             keys.append(key)
             values.append(value)
             size += len(key) + len(value)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import partial
 from typing import Any, cast
 
 import msgspec
@@ -32,6 +31,7 @@ from tocsin.stream.workers.decoding import Decoding, subscription_decoder
 from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, write_entry
 from tocsin.stream.workers.record_headers import BatchHeaders
 from tocsin.stream.workers.rows import Kind
+from tocsin.stream.workers.task_progress import TaskProgress
 
 
 class IndexTask(msgspec.Struct, frozen=True):
@@ -117,32 +117,45 @@ def check_engine(engine: Engine, subscription: Subscription) -> Subscription:
 
 
 def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-    changes = Changes()
-    yield from spool.spill(task.spool, (row for batch in batches for row in _read_batch(task, batch, changes)))
+    changes, progress = Changes(), TaskProgress(task.spool.folder)
+    yield from spool.spill(
+        task.spool, (row for batch in batches for row in _read_batch(task, batch, changes, progress))
+    )
     if not changes.counts.records:
         return
     errors: dict[Position, ValidationError] = {}
     parts = [
         part
         for shard, ids in enumerate(_ids_by_shard(changes.latest, task.shards))
-        for part in _write_accepted(task, shard, ids, changes, errors)
+        for part in _write_accepted(task, shard, ids, changes, errors, progress)
     ]
     yield from spool.spill(task.spool, _report_failed_builds(task, changes, errors))
     for part in parts:
         yield rows.struct_row(Kind.SEGMENT, msgspec.structs.replace(part, atomic=changes.atomic))
-    yield from spool.spill(task.spool, changes.as_rows())
+    yield from spool.spill(task.spool, changes.as_rows(progress.advance))
+    progress.finish()
     yield rows.struct_row(Kind.COUNTS, changes.counts)
 
 
 def _write_accepted(
-    task: IndexTask, shard: int, ids: Sequence[str], changes: Changes, errors: dict[Position, ValidationError]
+    task: IndexTask,
+    shard: int,
+    ids: Sequence[str],
+    changes: Changes,
+    errors: dict[Position, ValidationError],
+    progress: TaskProgress,
 ) -> list[IndexedPartition]:
     """Write a shard's segments. A write that the engine fails to build moves from ``changes`` to ``errors``."""
-    find_error = partial(find_build_error, engine_named(task.engine))
+    engine = engine_named(task.engine)
+
+    def find_error(subscription: Subscription) -> ValidationError | None:
+        progress.advance()
+        return find_build_error(engine, subscription)
+
     while True:  # each rejection removes a write
         latest = {id_: changes.latest[id_] for id_ in ids if id_ in changes.latest}
         try:
-            return _write_shard(task, changes.partition, shard, latest, BuildOptions())
+            return _write_shard(task, changes.partition, shard, latest, BuildOptions(advance=progress.advance))
         except BuildRejection as rejection:
             for id_, error in rejection.errors.items():
                 errors |= changes.reject(id_, error, find_error)
@@ -184,7 +197,9 @@ def _ids_by_shard(ids: Iterable[str], shards: int) -> list[list[str]]:
     return found
 
 
-def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: Changes) -> Iterator[pa.RecordBatch]:
+def _read_batch(
+    task: IndexTask, batch: pa.RecordBatch, changes: Changes, progress: TaskProgress
+) -> Iterator[pa.RecordBatch]:
     """Decode a batch into ``changes`` and yield its dead letters."""
     decode, engine = subscription_decoder(task.decoding.of_topic(task.topic)), engine_named(task.engine)
     letters: list[DeadLetter] = []
@@ -209,6 +224,7 @@ def _read_batch(task: IndexTask, batch: pa.RecordBatch, changes: Changes) -> Ite
                 changes.add(id_, Entry({partition: offset}))
         else:
             changes.add(id_, write_entry(partition, offset, timestamp), subscription)
+        progress.count_record()
     changes.counts.records += batch.num_rows
     changes.batches.append(batch)
     changes.atomic = changes.atomic or bool(BatchHeaders(batch).values_of(ATOMIC_HEADER))

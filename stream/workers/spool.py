@@ -19,6 +19,9 @@ OPTIONS = pa.ipc.IpcWriteOptions(compression="lz4")
 FULL_SHARES = 16
 """Up to this many tasks may each return ``job.spool_bytes``. More tasks share the same total."""
 
+PROGRESS_SUFFIX = ".progress"
+"""Ends the names of the files of `tocsin.stream.workers.task_progress`."""
+
 
 class SpoolPlan(msgspec.Struct, frozen=True):
     """A task's spool folder or object store URL, and the bytes of output it may return before it starts spooling."""
@@ -82,4 +85,4 @@ def _expand_batch(batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
 
 def clear(folder: str | Path) -> None:
     """Delete all spool files. The query must have no pass in progress."""
-    transfer_files.remove_all(str(folder), ".arrow")
+    transfer_files.remove_all(str(folder), (".arrow", PROGRESS_SUFFIX))

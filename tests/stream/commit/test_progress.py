@@ -71,12 +71,12 @@ def test_wait_returns_the_version_that_covers_all_offsets(progress: IndexProgres
     script.at(1, lambda: progress.published(3, {0: 6}))
     script.at(4, lambda: progress.published(4, {1: 2}))
     assert progress.wait_for({0: 6, 1: 2}, 10) == 4
-    assert script.waits == [10, 9]
+    assert script.waits == [10, 10]
 
 
 def test_timeout_error_shows_required_and_indexed_offsets(progress: IndexProgress, script: Script) -> None:
     script.at(10)
-    with pytest.raises(TocsinError, match=r"offsets \{0: 6\} within 10 s \(indexed so far: \{0: 5, 1: 1\}\); restart"):
+    with pytest.raises(TocsinError, match=r"no progress for 10 s; .* \{0: 6\}, .* \{0: 5, 1: 1\}; .* restart"):
         progress.wait_for({0: 6}, 10)
     assert script.waits == [10]
 
@@ -87,6 +87,28 @@ def test_pause_restarts_the_timeout_of_waiters(progress: IndexProgress, script: 
     script.at(16)
     assert not progress.reaches({0: 6}, 10)
     assert script.waits == [10, 10, 4]
+
+
+def test_the_timeout_counts_from_the_last_published_micro_batch(progress, script):
+    for number in range(1, 5):
+        script.at(8 * number, lambda number=number: progress.published(2 + number, {0: 5 + number}))
+    assert progress.wait_for({0: 9}, 10) == 6
+
+
+def test_merges_and_micro_batches_of_other_partitions_do_not_restart_the_timeout(progress, script):
+    script.at(3, lambda: progress.published(3, {}))
+    script.at(6, lambda: progress.advance({0: 5, 1: 2}))
+    script.at(9, lambda: progress.published(4, {0: 5, 1: 2}))
+    script.at(10)
+    assert not progress.reaches({0: 6}, 10)
+    assert (script.waits, progress.steps, progress.awaited_steps) == ([10, 7, 4, 1], 2, 0)
+
+
+def test_a_poll_ends_on_time_despite_progress(progress, script):
+    script.at(6, lambda: progress.advance({0: 6}))
+    script.at(10)
+    assert not progress.reaches({0: 6}, 10, restarts=False)
+    assert (script.waits, progress.awaited_steps) == ([10, 4], 1)
 
 
 def test_pause_lasts_its_full_time_but_sleep_can_end_early(progress: IndexProgress, script: Script) -> None:

@@ -35,11 +35,12 @@ def test_remaining_records_are_logged_until_all_are_indexed() -> None:
     def log(message: str) -> None:
         logged.append(message)
         progress.published(len(logged), {0: 1_000 * len(logged)})
+        progress.activity = "this micro-batch: 5 read"
 
     await_load(progress, {0: 2_000}, queries(), StopRequest(print), log)
     assert logged[0] == "loading subscriptions, 2,000 records to go"
     assert logged[1].startswith("loading subscriptions, 1,000 records to go, ")
-    assert logged[1].endswith(" per second")
+    assert logged[1].endswith(" per second; this micro-batch: 5 read")
     assert len(logged) == 2
 
 

@@ -82,6 +82,35 @@ def test_stalled_batch_is_logged_once_with_the_remedy(watched: Watched) -> None:
     assert not others
 
 
+@pytest.mark.parametrize("events_wait", [True, False])
+def test_progress_of_indexing_ends_its_own_stall_and_that_of_events_that_wait_for_it(watched, monkeypatch, events_wait):
+    clock, progress = SimpleNamespace(now=0.0), watched.prepared.progress
+    monkeypatch.setattr("tocsin.stream.monitoring.stalls.time", SimpleNamespace(monotonic=lambda: clock.now))
+    stalls = watched.state.stalls = StallDetector(120.0, watched.instruments)
+    watched.queries.running_batches = lambda: [3, 7]
+    watched.prepared.events_output.committed = watched.prepared.subscriptions_output.committed = {0: 2}
+    monkeypatch.setattr(progress._changed, "wait", lambda seconds: progress.published(1, {0: progress.indexed[0] + 1}))
+    for _ in range(4):
+        watched.watch.poll()
+        clock.now += 100
+        if events_wait:
+            progress.wait_for({0: progress.indexed[0] + 1}, 120)
+        else:
+            progress.published(1, {0: progress.indexed[0] + 1})
+    assert stalls.problem() == (None if events_wait else "micro-batch 7 of events has made no progress for 400 s")
+    watched.watch.poll()
+    clock.now += 120
+    assert "of subscriptions" in stalls.problem()
+    assert "of events" in stalls.problem()
+
+
+def test_a_long_micro_batch_of_subscriptions_is_logged_with_the_metrics(watched):
+    watched.reporter.due = True
+    watched.prepared.progress.activity = "1 read"
+    watched.watch.poll()
+    watched.reporter.log.assert_called_once_with("indexing subscriptions, 1 records to go; 1 read")
+
+
 def test_merge_process_exit_is_counted_and_logged(watched: Watched) -> None:
     watched.compactor.keep_running.return_value = ProcessExit(1, 2.0)
     watched.watch.poll()

@@ -91,7 +91,7 @@ def test_spooled_dead_letters_are_committed_and_cleared_by_the_next_batch(tmp_pa
     for number in range(2):
         wrong = [records((b"s", b"x"), partition=partition, first=number) for partition in (0, 0, 0, 1)]
         batches(cast(Any, Frame(pa.Table.from_batches(wrong))), number)
-        assert len(list((tmp_path / "spool").iterdir())) == 2, "the dead letters and the changes of this batch"
+        assert len(list((tmp_path / "spool").glob("*.arrow"))) == 2, "the dead letters and the changes of this batch"
     assert [len(rows.values_of(answers, rows.DEAD_LETTER)) for answers in committed] == [4, 4]
 
 

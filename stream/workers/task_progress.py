@@ -1,0 +1,82 @@
+"""Tells the driver how far an indexing task is, through the name of an empty file in the spool.
+
+Spark returns nothing from a task before it ends. The spool is the one place that every task shares with the driver.
+"""
+
+from __future__ import annotations
+
+import time
+import uuid
+from contextlib import suppress
+from typing import NamedTuple
+
+from tocsin.index.storage import transfer_files
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.workers.spool import PROGRESS_SUFFIX
+
+REPORT_SECONDS = 1.0
+"""The pause between two reports of a task, and before its first."""
+
+REPORTED_RECORDS = 100
+"""A task with this many records also reports its end, because a long micro-batch can consist of many short tasks."""
+
+
+class Work(NamedTuple):
+    """The steps of any kind that tasks have taken, the records that they have read and the subscriptions compiled."""
+
+    steps: int = 0
+    read: int = 0
+    compiled: int = 0
+
+
+class TaskProgress:
+    """Counts the steps of one task. Only a step causes a report, so a task that is stuck reports nothing."""
+
+    def __init__(self, folder: str) -> None:
+        self._prefix = f"{folder}/{uuid.uuid4().hex}"
+        self._steps = self._read = self._compiled = 0
+        self._file: str | None = None
+        self._due = time.monotonic() + REPORT_SECONDS
+
+    def count_record(self) -> None:
+        """Count a record that was read."""
+        self._read += 1
+        self.advance()
+
+    def advance(self, compiled: int = 0) -> None:
+        """Count a step, in which some subscriptions may have been compiled."""
+        self._steps += 1
+        self._compiled += compiled
+        if time.monotonic() >= self._due:
+            self._report()
+
+    def finish(self) -> None:
+        """Report the final counts, unless the task was small."""
+        if self._file is not None or self._read >= REPORTED_RECORDS:
+            self._steps += 1
+            self._report()
+
+    def _report(self) -> None:
+        file = f"{self._prefix}-{self._steps}-{self._read}-{self._compiled}{PROGRESS_SUFFIX}"
+        with suppress(TocsinError, OSError):  # if the fault lasts, writing the segment reports it
+            with transfer_files.writing(file) as local:
+                local.touch()
+            previous, self._file = self._file, file
+            if previous is not None:
+                transfer_files.remove(previous)
+        self._due = time.monotonic() + REPORT_SECONDS
+
+
+def read_work(folder: str) -> Work:
+    """Return the total of the latest reports of all tasks.
+
+    Raises
+    ------
+    TocsinError
+        The folder cannot be listed.
+    """
+    latest: dict[str, Work] = {}
+    for name in transfer_files.names(folder, PROGRESS_SUFFIX):
+        task, *counts = name.removesuffix(PROGRESS_SUFFIX).split("-")
+        latest[task] = max(Work(*map(int, counts)), latest.get(task, Work()))
+    return Work(*map(sum, zip(*latest.values(), strict=True)))
