@@ -1,6 +1,7 @@
 """A failed build finds its culprits by bisection, and the split segment gives the oracle's answers."""
 
 import random
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -162,3 +163,10 @@ def test_a_worker_evaluates_directly_what_its_block_does_not_hold(monkeypatch, t
     events = records((b"k", {"a": 1, "c": [1, 1]}), (b"other", {"c": [1, 2]}))
     block = decode_batch(task, events, projection_of(snapshot), metadata=True).block
     assert sorted(snapshot.ids(snapshot.match(block))) == [b"direct", b"indexed"]
+
+
+def test_a_stored_split_segment_keeps_opening():
+    """The directory was written in format 7. Never regenerate it."""
+    [live] = open_version(Path(__file__).parents[2] / "data" / "split-segment-7").segments
+    assert (list(live.segment.direct()), len(live.segment.split.groups)) == (["s0003"], 2)
+    assert_matches_like_the_oracle(live.segment, live.segment.rows.subscriptions())
