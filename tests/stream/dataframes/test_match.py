@@ -117,7 +117,7 @@ def test_a_row_that_the_engine_fails_to_build_is_invalid(spark, monkeypatch):
     with pytest.raises(tocsin.ValidationError, match="subscription '1'"):
         match(spark.range(1), subscriptions)
     [row] = match(spark.range(1), subscriptions, on_error=errors.__setitem__).collect()
-    assert [found.id for found in row.matches] == ["0", "2"]
+    assert [found[0] for found in row.matches] == ["0", "2"]
     assert {id_: error.code for id_, error in errors.items()} == {"1": "engine.failed"}
 
 
