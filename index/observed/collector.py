@@ -3,22 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
 from itertools import chain
 
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.index.columns.memory_budget import BudgetExceeded, MemoryBudget, charge
 from tocsin.index.columns.slices import slice_indices
+from tocsin.index.events.derivations import Family
 from tocsin.index.events.derived_block import extend_block
 from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
 from tocsin.index.observed.histogram import Histogram
 from tocsin.index.observed.statistics import (
+    ATTRIBUTE_LIMIT,
     VALUE_LIMIT,
     AttributeStatistics,
     EventStatistics,
     attribute_key,
     bounded_key,
 )
+from tocsin.schemas.records import Event
 
 BLOCK_STEP = 16
 """One block in this many is sampled, starting with the first."""
@@ -26,11 +31,23 @@ BLOCK_STEP = 16
 EVENTS_PER_BLOCK = 64
 """Maximum number of events sampled from one block. They are evenly spaced."""
 
+VALUES_PER_BLOCK = 1 << 15
+"""The sample of a block ends with the event that brings it to this many values."""
+
+DERIVED_MEMORY = 32 << 20
+"""The budget in bytes for the derived attributes of one sample. It bounds their time too."""
+
+MAX_BUFFERED_ATTRIBUTES = 4 * ATTRIBUTE_LIMIT
+"""When more attributes than this are being counted, the least frequent ones are dropped."""
+
 MAX_BUFFERED_VALUES = 8 * VALUE_LIMIT
 """When more distinct values than this are being counted, the least frequent ones are dropped."""
 
 MAX_BUFFERED_NUMBERS = 1 << 16
 """When more numbers than this are buffered, they are flushed to the histograms."""
+
+_FAMILY_BYTES, _MEMBER_BYTES, _VALUE_BYTES = 1 << 17, 512, 256
+"""The estimated cost of a family, of counting each of its members, and of applying a member to one value."""
 
 _TEXT = ord("s")
 """The first of the canonical bytes of a string."""
@@ -57,7 +74,7 @@ class StatisticsCollector:
     """Samples events and counts their attributes and values. The sample is deterministic given the blocks."""
 
     def __init__(self) -> None:
-        self._blocks = 0
+        self._blocks = self._next_family = 0
         self._clear()
 
     def _clear(self) -> None:
@@ -65,26 +82,29 @@ class StatisticsCollector:
         self._counts: dict[str, _Counts] = {}
 
     def see(self, block: EventBlock) -> None:
-        """Offer a block for sampling. Call this after matching, so that its derived attributes are counted too."""
+        """Offer a block for sampling. Call this after matching it.
+
+        Only the derived attributes that matching has computed are counted, so a guard keeps a function out of both.
+        """
         turn, rest = divmod(self._blocks, BLOCK_STEP)
         self._blocks += 1
         if rest or not block.size:
             return
         step = -(-block.size // EVENTS_PER_BLOCK)
         events = np.arange(turn % step, block.size, step)
-        self._events += len(events)
         if block.is_projected:  # a later subscription may use any field
-            whole = EventBlock.from_events([block.events[event] for event in events.tolist()])
+            whole = EventBlock.from_events(_decode_sample(block, events))
+            events = events[: whole.size]
             self._count(whole, np.arange(whole.size), set(whole.attributes) - {TIME_ATTRIBUTE})
         else:
+            events = events[: np.diff(block.offsets)[events].cumsum().searchsorted(VALUES_PER_BLOCK) + 1]
             self._count(block, events, set(block.attributes) - {TIME_ATTRIBUTE})
-        derived: set[str] = set()
-        used = dict.fromkeys([*block.extensions, *block.used_families])
-        sample = block.select(events) if used else block
-        for families in used:
-            names = {name for family in families for name in family.names}
-            self._count(extend_block(sample, families), np.arange(len(events)), names - derived)
-            derived.update(names)
+        self._events += len(events)
+        if used := list(dict.fromkeys(chain(*block.extensions, *block.used_families))):
+            self._count_derived(block.select(events), used)
+        if len(self._counts) > MAX_BUFFERED_ATTRIBUTES:
+            kept = sorted(self._counts.items(), key=lambda item: (-item[1].events, item[0]))
+            self._counts = dict(kept[: MAX_BUFFERED_ATTRIBUTES // 2])
         if sum(len(counts.values) for counts in self._counts.values()) > MAX_BUFFERED_VALUES:
             self._drop_rare_values()
         if self._numbers > MAX_BUFFERED_NUMBERS:
@@ -107,6 +127,22 @@ class StatisticsCollector:
         found = EventStatistics(float(self._events), float(self._events), float(self._dropped), attributes).bounded()
         self._clear()
         return found
+
+    def _count_derived(self, sample: EventBlock, families: list[Family]) -> None:
+        """Count as many families as `DERIVED_MEMORY` allows. The next sample continues after the last of them."""
+        budget, first = MemoryBudget(DERIVED_MEMORY), self._next_family % len(families)
+        counted: set[str] = set()
+        with suppress(BudgetExceeded), budget:
+            for family in families[first:] + families[:first]:
+                self._next_family += 1
+                charge(_FAMILY_BYTES)
+                costs = len(family.names) * (_MEMBER_BYTES + _estimate_work(sample, family).cumsum())
+                if size := int(costs.searchsorted(budget.limit - budget.used, "right")):
+                    with MemoryBudget(budget.limit - budget.used):
+                        extended = extend_block(sample.part(0, size), (family,))
+                    self._count(extended, np.arange(size), set(family.names) - counted)
+                    counted.update(family.names)
+                    charge(int(costs[size - 1]))
 
     def _count(self, block: EventBlock, events: npt.NDArray[np.int64], names: Collection[str]) -> None:
         """Count the values of the attributes ``names`` in the given events of a block."""
@@ -139,6 +175,25 @@ class StatisticsCollector:
         for counts in self._counts.values():
             counts.flush()
         self._numbers = 0
+
+
+def _decode_sample(block: EventBlock, rows: npt.NDArray[np.int64]) -> list[Event]:
+    events, values = [], 0
+    for row in rows.tolist():
+        events.append(block.events[row])
+        if (values := values + sum(map(len, events[-1].attributes.values()))) >= VALUES_PER_BLOCK:
+            break
+    return events
+
+
+def _estimate_work(block: EventBlock, family: Family) -> npt.NDArray[np.float64]:
+    """Return the cost in bytes of applying one member of a family to each event, whether it has results or not."""
+    source = family.source
+    while isinstance(source, Family):
+        source = source.source
+    is_read = block.term_attribute[block.term] == block.attribute_place.get(source, -1)
+    sizes = _VALUE_BYTES + 4 * np.diff(block.keys.offsets)[block.term[is_read]].astype(np.float64)
+    return np.maximum(np.bincount(block.entry_event[is_read], sizes, block.size), _VALUE_BYTES, dtype=np.float64)
 
 
 def _entries(block: EventBlock, events: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
