@@ -2,13 +2,27 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import numpy as np
 
+from tocsin.index.columns.memory_budget import charge
 from tocsin.index.columns.slices import slice_indices, starts_of
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.logic.attribute_names import fields_name
 from tocsin.schemas.functions.structure import is_below, parents_of
 from tocsin.schemas.values import value_key
+
+_TERM_BYTES, _ENTRY_BYTES = 320, 80
+"""The peak memory for each copy of a term and of an entry."""
+
+
+def group_by_depth(prefixes: Iterable[str]) -> list[frozenset[str]]:
+    """Divide prefixes into groups for each of which `with_fields` copies a value at most once."""
+    groups: dict[int, set[str]] = {}
+    for prefix in prefixes:
+        groups.setdefault(prefix.count(".") if prefix else -1, set()).add(prefix)
+    return list(map(frozenset, groups.values()))
 
 
 def with_fields(block: EventBlock, prefixes: frozenset[str]) -> EventBlock:
@@ -34,6 +48,9 @@ def _extended(block: EventBlock, prefixes: frozenset[str]) -> EventBlock | None:
     ]
     if not added:
         return None
+    per_term = np.array([len(found) for found in targets], np.int64)[block.term_attribute]
+    count = per_term[block.term]
+    charge(_TERM_BYTES * int(per_term.sum()) + _ENTRY_BYTES * int(count.sum()))
     values, term_attribute = list(block.values), block.term_attribute.tolist()
     known: dict[object, int] = {}
     copies = []
@@ -44,8 +61,6 @@ def _extended(block: EventBlock, prefixes: frozenset[str]) -> EventBlock | None:
                 values.append(value)
                 term_attribute.append(target)
             copies.append(term)
-    per_term = np.array([len(found) for found in targets], np.int64)[block.term_attribute]
-    count = per_term[block.term]
     copied = np.array(copies, np.int32)[slice_indices(starts_of(per_term, len(per_term))[block.term], count)]
     event = np.concatenate([block.entry_event, np.repeat(block.entry_event, count)])
     terms, weight = np.concatenate([block.term, copied]), np.concatenate([block.weight, np.repeat(block.weight, count)])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import numpy as np
 import numpy.typing as npt
@@ -15,6 +15,7 @@ from tocsin.index.events.derivations import Family
 from tocsin.index.events.derived_numbers import CODES, NONE, WHOLE, NumericResults, numeric_results
 from tocsin.index.events.derived_texts import text_columns
 from tocsin.index.events.event_block import NO_TIME, EventBlock
+from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.plain_column import plain_column
 from tocsin.index.events.record_structure import count_column
 from tocsin.index.jit.kernel import kernel
@@ -42,19 +43,28 @@ def columns_of(block: EventBlock, source: Family | str) -> tuple[Column, ...]:
     A family may be split over several columns. The result is empty if no value in the block produces a result.
     """
     if source not in block.columns:
-        if isinstance(source, str):
-            path = count_path(source)
-            columns = plain_column(block, source) if path is None else (count_column(block, path),)
-        elif source.function == COUNT:
-            columns = columns_of(block, source.source)
-        elif source.function == ELAPSED:
-            elapsed = (_elapsed(instants, block.time) for instants in columns_of(block, source.source))
-            columns = tuple(map(_charged, filter(len, elapsed)))
-        else:
-            inner = columns_of(block, source.source)
-            columns = tuple(_charged(made) for column in inner for made in _derived(column, source) if len(made))
-        block.columns[source] = columns
+        block.columns[source] = tuple(_compute(block, source))
     return block.columns[source]
+
+
+def iter_columns(block: EventBlock, source: Family | str) -> Iterable[Column]:
+    """Return `columns_of`, or if they are too large to keep, an iterator that computes one at a time."""
+    members = 1 if isinstance(source, str) else len(source.names)
+    if source in block.columns or not is_too_large(block, members * (1 + len(block.columns))):
+        return columns_of(block, source)
+    return _compute(block, source)
+
+
+def _compute(block: EventBlock, source: Family | str) -> Iterable[Column]:
+    if isinstance(source, str):
+        path = count_path(source)
+        return plain_column(block, source) if path is None else (count_column(block, path),)
+    inner = (columns_of if isinstance(source.source, str) else iter_columns)(block, source.source)
+    if source.function == COUNT:
+        return inner
+    if source.function == ELAPSED:
+        return map(_charged, filter(len, (_elapsed(instants, block.time) for instants in inner)))
+    return (_charged(made) for column in inner for made in _derived(column, source) if len(made))
 
 
 def _elapsed(instants: Column, time: Int64s) -> Column:

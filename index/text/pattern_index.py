@@ -58,10 +58,13 @@ class PatternIndex:
         self._lock = threading.Lock()
 
     @synchronized
-    def confirm(self, candidates: Sequence[int], strings: Sequence[bytes]) -> tuple[list[int], list[int]]:
+    def confirm(
+        self, candidates: Sequence[int], strings: Sequence[bytes], once: bool = False
+    ) -> tuple[list[int], list[int]]:
         """Match the candidates that `find_patterns` left undecided, in ascending order, each against its string.
 
-        Return the index of the candidate and the pattern of each match.
+        Return the index of the candidate and the pattern of each match. With ``once``, further matches of a pattern may
+        be left out.
         """
         cut = bisect_left(candidates, 0)
         verdicts = self._singles.match_pairs(candidates[cut:], strings[cut:])
@@ -72,7 +75,10 @@ class PatternIndex:
             members = self._buckets[bucket]
             if bucket not in self._sets:
                 self._sets[bucket] = PatternSet(list(_decoded(self._patterns.take(members))))
-            for index, found in self._sets[bucket].search(strings[start:stop]):
+            seen: set[int] = set()
+            for index, matched in self._sets[bucket].search(strings[start:stop]):
+                found = set(matched) - seen if once else matched
+                seen.update(found if once else ())
                 charge(HIT_BYTES * len(found))
                 pairs += [start + index] * len(found)
                 patterns += map(members.item, found)

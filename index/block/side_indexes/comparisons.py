@@ -11,10 +11,11 @@ from tocsin.index.block.side_indexes.evaluator import Evaluator, projection_of, 
 from tocsin.index.block.side_indexes.truths import Truths, on_candidates
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.arrays import Int64s
-from tocsin.index.events.any_field import with_fields
+from tocsin.index.events.any_field import group_by_depth, with_fields
 from tocsin.index.events.derivations import families
 from tocsin.index.events.derived_block import extend_block
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.large_event import is_too_large
 from tocsin.index.logic.attribute_names import parse_derivation
 from tocsin.index.text.spans import KIND_BYTES
 from tocsin.index.text.substrings import find_needles, prefix_parents
@@ -54,6 +55,7 @@ class ComparisonTests:
         self._derived = families(name for name in self._names if parse_derivation(name) is not None)
         reads = projection_of(self._names)
         self._prefixes = reads.prefixes
+        self._copies = sum(len(family.names) for family in self._derived) + len(group_by_depth(self._prefixes))
         self.evaluator = Evaluator(
             on_candidates(self.find, self._prefixes),
             [row for _, _, _, row in comparisons],
@@ -64,6 +66,10 @@ class ComparisonTests:
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""
+        if (middle := len(self._comparisons) // 2) and is_too_large(block, self._copies):
+            for half in (self._comparisons[:middle], self._comparisons[middle:]):
+                ComparisonTests(half).find(block.take(np.arange(1)), truths)  # a copy, whose caches are dropped
+            return
         block = with_fields(block, self._prefixes) if self._prefixes else block
         block = extend_block(block, self._derived) if self._derived else block
         values = self._ranked(block)

@@ -21,7 +21,7 @@ from tocsin.index.events.projection import Projection
 from tocsin.index.jit.kernel import inlined, kernel
 from tocsin.index.jit.prepared import prepared
 from tocsin.schemas.expression import SELF
-from tocsin.schemas.functions.structure import Paths, attributes_of, elements_of
+from tocsin.schemas.functions.structure import IndexedDocument, Paths, attributes_of, elements_of
 from tocsin.schemas.records import Event
 
 MAX_PROJECTED_NAMES = 1 << 15
@@ -29,6 +29,12 @@ MAX_PROJECTED_NAMES = 1 << 15
 
 Each update that changes the projection takes a few microseconds per name, and nested paths multiply the names.
 """
+
+MAX_ENTRIES = 1 << 19
+"""The values and nodes of the elements that are encoded at a time. A larger event is read from its document."""
+
+MAX_PARSED_VALUES = 1 << 15
+"""The values of the elements that are read from documents at a time."""
 
 _FIRST_ENTRIES, _KEPT_ENTRIES, _BYTES_PER_ENTRY = 1 << 11, 1 << 17, 32
 
@@ -79,17 +85,25 @@ class ElementTests:
             return
         owners: list[int] = []
         elements: list[Event] = []
+        values = 0
         for event, document in zip(events.tolist(), block.select(events).documents, strict=True):
             for path, value in self._paths.find(document):
                 for element in elements_of(value):
+                    attributes = {PATH: (path,), **attributes_of(element)}
                     owners.append(event)
-                    elements.append(Event({PATH: (path,), **attributes_of(element)}, source=element))
+                    elements.append(Event(attributes, source=IndexedDocument(element)))
+                    if (values := values + sum(map(len, attributes.values()))) >= MAX_PARSED_VALUES:
+                        self._match_parsed(elements, owners, block, results)
+                        owners, elements, values = [], [], 0
         if elements:
-            owner = np.array(owners, np.int32)
-            self._match(replace(EventBlock.from_events(elements), time=block.time[owner]), owner, results)
+            self._match_parsed(elements, owners, block, results)
+
+    def _match_parsed(self, elements: list[Event], owners: list[int], block: EventBlock, results: Results) -> None:
+        owner = np.array(owners, np.int32)
+        self._match(replace(EventBlock.from_events(elements), time=block.time[owner]), owner, results)
 
     def _match_nodes(self, block: EventBlock, events: Int64s, results: Results) -> Int64s:
-        """Match the elements of the events whose structure is known, and return the other events."""
+        """Match the elements of the events whose nodes can be used, and return the other events."""
         try:
             entries = self._pool.pop()
         except IndexError:
@@ -103,6 +117,14 @@ class ElementTests:
             )
             if count >= 0:
                 break
+            if len(entries.name) >= MAX_ENTRIES:
+                if len(events) > 1:
+                    del entries, owner
+                    return np.concatenate(
+                        [self._match_nodes(block, half, results) for half in np.array_split(events, 2)]
+                    )
+                if block.events:  # the elements of an enclosing predicate have no documents
+                    return events
             entries = self._allocate(4 * len(entries.name))
         elements = encode_block(entries, _NO_TOPS, 0, block.time[owner[:count]], paths=self._inner.paths)
         if len(entries.name) <= _KEPT_ENTRIES:

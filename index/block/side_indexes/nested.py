@@ -6,6 +6,7 @@ and the true arguments of each predicate are counted.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Container, Iterator, Sequence
 from typing import Protocol
 
@@ -14,6 +15,7 @@ import numpy as np
 
 from tocsin.index.block.side_indexes.evaluator import Evaluator
 from tocsin.index.block.side_indexes.truths import MAX_PAIRS, Truths, on_candidates
+from tocsin.index.columns.memory_budget import BudgetExceeded, MemoryBudget, charge
 from tocsin.index.columns.slices import slice_indices, starts_of
 from tocsin.index.contract.arrays import Arrays, read_only
 from tocsin.index.contract.engine import BoundedMatcher, Parts, TooManyMatches
@@ -48,6 +50,9 @@ Open = Callable[[Parts], NestedMatcher]
 
 PATH = "\0path"
 """The reserved attribute that holds the path of an element, so that one nested index serves all paths."""
+
+NESTED_MEMORY = 128 << 20
+"""The budget in bytes for matching a batch against a nested index. It does not apply to a batch of one."""
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -124,13 +129,26 @@ def _nested_arrays(expressions: Sequence[Expression], build: Build) -> Arrays:
 
 
 def match_in_batches(matcher: NestedMatcher, block: EventBlock) -> Iterator[tuple[int, int, Matches]]:
-    """Yield ascending ranges of events that cover the block, each with its matches, which are of bounded number."""
-    pending = [(0, block.size)]
-    while pending:
-        start, stop = pending.pop()
+    """Yield ascending ranges of events that cover the block, each with its matches, which are of bounded number.
+
+    The batches have a memory budget of their own, because the elements of one event can be split but the event cannot.
+    """
+    start, size, succeeded = 0, block.size, 0
+    while start < block.size:
+        stop = min(start + size, block.size)
+        budget = MemoryBudget(NESTED_MEMORY if stop - start > 1 else math.inf)
         try:
-            found = matcher.match(block if stop - start == block.size else block.part(start, stop), None, MAX_PAIRS)
-        except TooManyMatches:
-            pending += ((start + stop) // 2, stop), (start, (start + stop) // 2)
-        else:
-            yield start, stop, found
+            with budget:
+                found = matcher.match(block if size == block.size else block.part(start, stop), None, MAX_PAIRS)
+        except (TooManyMatches, BudgetExceeded):
+            block.columns.clear()
+            block.extensions.clear()
+            block.field_blocks.clear()
+            size, succeeded = max(1, (stop - start) // 4), 0
+            continue
+        if size == block.size and (block.columns or block.field_blocks):
+            charge(budget.used)  # the block keeps its columns
+        yield start, stop, found
+        start, succeeded = stop, succeeded + 1
+        if succeeded % 8 == 0:  # one large element must not make all later batches small
+            size = min(2 * size, block.size - 1)

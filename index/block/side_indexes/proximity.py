@@ -1,7 +1,8 @@
 """Evaluates ``near`` predicates in two phases.
 
 A nested keyword index finds the *candidates* of each event: the predicates of which both sides occur. A kernel then
-measures their distance in each string's words, which are joined by separators as for phrases.
+measures their distance in the event's words, which are joined by separators as for phrases. It indexes the words once
+per event, so a candidate costs time in proportion to the occurrences of its keywords, whatever its distance.
 """
 
 from __future__ import annotations
@@ -19,13 +20,14 @@ from tocsin.index.columns.byte_rows import ByteRows, UInt8s
 from tocsin.index.columns.slices import starts_of
 from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group
 from tocsin.index.contract.engine import Parts
-from tocsin.index.events.any_field import with_fields
+from tocsin.index.events.any_field import group_by_depth, with_fields
 from tocsin.index.events.column import Column, Texts
 from tocsin.index.events.derivations import families
-from tocsin.index.events.derived_columns import columns_of
+from tocsin.index.events.derived_columns import iter_columns
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.projection import Projection
-from tocsin.index.jit.kernel import bundle, kernel
+from tocsin.index.jit.kernel import bundle, inlined, kernel
 from tocsin.index.jit.prepared import prepared
 from tocsin.index.logic.attribute_names import attribute_name
 from tocsin.index.logic.reduction import unscored_in
@@ -35,6 +37,9 @@ from tocsin.schemas.functions.words import SEPARATOR
 from tocsin.schemas.records import Subscription
 
 _SEPARATOR = ord(SEPARATOR)
+
+_FEW_WORDS, _MAX_DEPTH = 16, 64
+"""A range of words is compared one by one if it is this short, or if its words share this many bytes."""
 
 
 @bundle
@@ -59,6 +64,33 @@ class _Predicates(NamedTuple):
     keyword_start: Int64s
     keywords: UInt8s
     word_count: Int32s
+
+
+@bundle
+class _Words(NamedTuple):
+    """Scratch space for the words of one event, numbered across its strings. All but ``counts`` are int64 [words].
+
+    Attributes
+    ----------
+    offset, stop, first
+        Where each word starts, where its string ends, and the first word of that string.
+    order, depth, spare, counts
+        The words, radix-sorted on demand by the text from their start. The range that begins at ``i`` is sorted by its
+        first ``depth[i]`` bytes. The others are for sorting.
+    mark, lowest, highest
+        See `_follows`.
+    """
+
+    offset: Int64s
+    stop: Int64s
+    first: Int64s
+    order: Int64s
+    depth: Int64s
+    spare: Int64s
+    mark: Int64s
+    lowest: Int64s
+    highest: Int64s
+    counts: Int64s
 
 
 def joined_name(leaf: Near) -> str:
@@ -117,7 +149,7 @@ class ProximityTests:
         self._matcher = open_(parts_below(parts, "index"))
         self._families = [families([name])[0] for name in names]
         reads = Projection.union([projection_of(names), self._matcher.projection])
-        self._prefixes = reads.prefixes
+        self._prefixes, self._depths = reads.prefixes, len(group_by_depth(reads.prefixes))
         run, reads_documents = on_candidates(self.find, reads.prefixes), bool(reads.prefixes)
         self.evaluator = Evaluator(run, self._predicates.row, (), triggers_of(names), reads, reads_documents)
 
@@ -129,69 +161,145 @@ class ProximityTests:
             attribute = self._predicates.attribute[predicate]
             for number in np.unique(attribute).tolist():
                 own = np.flatnonzero(attribute == number)
-                source = with_fields(block, self._prefixes) if self._prefixes else block
-                for column in columns_of(source, self._families[number]):
+                for column in iter_columns(self._add_fields(block, number), self._families[number]):
                     true = own[self._verify(column, event[own], predicate[own])]
                     truths.add(event[true], self._predicates.row[predicate[true]])
+
+    def _add_fields(self, block: EventBlock, attribute: int) -> EventBlock:
+        """Return the block with the ``prefix.*`` that an attribute may need."""
+        if not self._prefixes:
+            return block
+        if self._depths > 1 and is_too_large(block, self._depths):
+            return with_fields(block.take(np.arange(1)), projection_of(self._families[attribute].names).prefixes)
+        return with_fields(block, self._prefixes)
 
     def _verify(self, column: Column, event: Int64s, predicate: Int64s) -> npt.NDArray[np.bool_]:
         """Return whether each candidate is true for some string of its event. The events ascend."""
         texts: ByteRows = Texts.of(column.texts).keys
         offsets, entries = texts.offsets.astype(np.int64), column.entries
-        words = np.zeros((3, int(np.diff(offsets).max()) // 2 + 2), np.int64)
+        start, stop = offsets[entries.place], offsets[entries.place + 1]
+        size = int(np.bincount(entries.event, stop - start).max(initial=0)) // 2 + 1
+        words = _Words._make([*np.zeros((9, size), np.int64), np.empty(257, np.int64)])
         is_true = np.zeros(len(event), np.bool_)
-        begin, end = event.searchsorted(entries.event), event.searchsorted(entries.event, "right")
-        strings = texts.data, offsets[entries.place], offsets[entries.place + 1]
-        _verify(self._predicates, *strings, begin, end, predicate, np.empty(256, np.int64), *words, is_true)
+        begin, end = entries.event.searchsorted(event), entries.event.searchsorted(event, "right")
+        _verify(self._predicates, texts.data, start, stop, begin, end, predicate, words, is_true)
         return is_true
 
 
 @kernel
-def _verify(predicates, data, start, stop, begin, end, predicate, latest, offset, previous, ended, is_true):  # type: ignore[no-untyped-def]
-    """Test the candidates ``begin[i]:end[i]`` on each string ``data[start[i]:stop[i]]``, and set ``is_true``.
-
-    The rest is scratch space. ``offset`` (int64 [words]) has the start of each word. ``latest`` (int64 [256]) and
-    ``previous`` (int64 [words]) chain the words with the same first byte. ``ended`` is zero at first; see `_follows`.
-    """
-    mark = 0
-    for i in range(len(start)):
-        if begin[i] == end[i]:
+def _verify(predicates, data, start, stop, begin, end, predicate, words, is_true):  # type: ignore[no-untyped-def]
+    """Test candidate c on the strings ``data[start[i]:stop[i]]`` for i from ``begin[c]`` to ``end[c]``."""
+    mark, count, indexed = 0, 0, -1
+    for candidate in range(len(predicate)):
+        if begin[candidate] == end[candidate]:
             continue
-        latest[:], count = -1, 0
+        if begin[candidate] != indexed:
+            indexed = begin[candidate]
+            count = _list_words(data, start, stop, indexed, end[candidate], words)
+        number = predicate[candidate]
+        for earlier in range(1 if predicates.is_ordered[number] else 2):
+            if not is_true[candidate]:
+                mark += 1
+                is_true[candidate] = _follows(predicates, number, earlier, data, count, words, mark)
+
+
+@inlined
+def _list_words(data, start, stop, begin, end, words):  # type: ignore[no-untyped-def]
+    count = 0
+    for i in range(begin, end):
+        first = count
         for at in range(start[i] + 1, stop[i]):
             if data[at - 1] == _SEPARATOR:
-                offset[count], previous[count], latest[data[at]] = at, latest[data[at]], count
+                words.offset[count], words.stop[count], words.first[count] = at, stop[i], first
+                words.order[count], words.depth[count] = count, 0
                 count += 1
-        for candidate in range(begin[i], end[i]):
-            number = predicate[candidate]
-            for earlier in range(1 if predicates.is_ordered[number] else 2):
-                if not is_true[candidate]:
-                    mark += 1
-                    is_true[candidate] = _follows(
-                        predicates, number, earlier, data, stop[i], latest, offset, previous, ended, mark
-                    )
+    return count
 
 
 @kernel
-def _follows(predicates, number, earlier, data, stop, latest, offset, previous, ended, mark):  # type: ignore[no-untyped-def]
+def _follows(predicates, number, earlier, data, count, words, mark):  # type: ignore[no-untyped-def]
     """Return whether a keyword of the other side starts near enough after one of the side ``earlier`` has ended.
 
-    The first pass writes ``mark`` to ``ended`` at the position after each earlier keyword, and the second looks for it.
+    Each string is divided into windows of ``distance + 1`` words. The first pass gives ``mark`` to each window that has
+    the word after an earlier keyword, and keeps the lowest and the highest such word. The second pass then needs only
+    the window of a later keyword and the one before it.
     """
+    distance = np.int64(predicates.distance[number])
     for is_later in range(2):
         side = 2 * number + (earlier ^ is_later)
         for keyword in range(predicates.side_start[side], predicates.side_start[side + 1]):
-            first = predicates.keyword_start[keyword]
-            length, word = predicates.keyword_start[keyword + 1] - first, latest[predicates.keywords[first]]
-            while word >= 0:
-                at, same = offset[word], 0
-                while same < length and at + same < stop and data[at + same] == predicates.keywords[first + same]:
-                    same += 1
-                if same == length and not is_later:
-                    ended[word + predicates.word_count[keyword]] = mark
-                elif same == length:
-                    for position in range(max(word - predicates.distance[number], 0), word + 1):
-                        if ended[position] == mark:
-                            return True
-                word = previous[word]
+            text = predicates.keywords[predicates.keyword_start[keyword] : predicates.keyword_start[keyword + 1]]
+            low, high = _narrow(text, data, count, words)
+            for word in words.order[low:high]:
+                first, at = words.first[word], word if is_later else word + predicates.word_count[keyword]
+                if not _starts_with(text, word, data, words) or at >= count or words.first[at] != first:
+                    continue
+                window = first + np.int64(np.uint32(at - first) // np.uint32(distance + 1))
+                if is_later:
+                    if words.mark[window] == mark and words.lowest[window] <= at:
+                        return True
+                    if window > first and words.mark[window - 1] == mark and words.highest[window - 1] >= at - distance:
+                        return True
+                elif words.mark[window] == mark:
+                    words.lowest[window] = min(words.lowest[window], at)
+                    words.highest[window] = max(words.highest[window], at)
+                else:
+                    words.mark[window], words.lowest[window], words.highest[window] = mark, at, at
     return False
+
+
+@inlined
+def _starts_with(text, word, data, words):  # type: ignore[no-untyped-def]
+    at, same = words.offset[word], 0
+    while same < len(text) and at + same < words.stop[word] and data[at + same] == text[same]:
+        same += 1
+    return same == len(text)
+
+
+@kernel
+def _narrow(text, data, count, words):  # type: ignore[no-untyped-def]
+    """Return a range of ``words.order`` that has every word at which a keyword's ``text`` starts."""
+    low, high = 0, count
+    for depth in range(min(len(text), _MAX_DEPTH)):
+        if high - low <= _FEW_WORDS:
+            break
+        if words.depth[low] <= depth:
+            _sort_range(low, high, depth, data, words)
+        low = _find_byte(np.int64(text[depth]), low, high, depth, data, words)
+        high = _find_byte(np.int64(text[depth]) + 1, low, high, depth, data, words)
+    return low, high
+
+
+@kernel
+def _sort_range(low, high, depth, data, words):  # type: ignore[no-untyped-def]
+    """Sort a range of words that share ``depth`` bytes by the next byte, with a counting sort."""
+    counts = words.counts
+    counts[:] = 0
+    for i in range(low, high):
+        words.spare[i] = words.order[i]
+        counts[_byte_at(words.order[i], depth, data, words) + 1] += 1
+    for byte in range(256):
+        counts[byte + 1] += counts[byte]
+    for word in words.spare[low:high]:
+        byte = _byte_at(word, depth, data, words)
+        words.order[low + counts[byte]] = word
+        counts[byte] += 1
+    words.depth[low] = depth + 1
+
+
+@inlined
+def _find_byte(byte, low, high, depth, data, words):  # type: ignore[no-untyped-def]
+    """Return the first place in a sorted range whose word has at least this byte at ``depth``."""
+    while low < high:
+        middle = (low + high) // 2
+        if _byte_at(words.order[middle], depth, data, words) < byte:
+            low = middle + 1
+        else:
+            high = middle
+    return low
+
+
+@inlined
+def _byte_at(word, depth, data, words):  # type: ignore[no-untyped-def]
+    at = words.offset[word] + depth
+    return np.int64(data[at]) if at < words.stop[word] else np.int64(0)

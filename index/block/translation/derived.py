@@ -11,11 +11,12 @@ from tocsin.index.block.side_indexes.evaluator import Evaluator, Results, projec
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.value_rows import number_rows
 from tocsin.index.contract.arrays import Int32s, Int64s
-from tocsin.index.events.any_field import with_fields
+from tocsin.index.events.any_field import group_by_depth, with_fields
 from tocsin.index.events.column import Entries, Texts
 from tocsin.index.events.derivations import Family, families
-from tocsin.index.events.derived_columns import columns_of
+from tocsin.index.events.derived_columns import iter_columns
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.projection import Projection
 from tocsin.index.logic.attribute_names import count_path, fields_prefix, parse_derivation
 from tocsin.schemas.expression import COUNT
@@ -79,15 +80,23 @@ def _of_fields(ordinals: Mapping[str, int]) -> Evaluator:
     derived = families(name for name in ordinals if parse_derivation(name) is not None)
     members = {family: _ordinals_of(family, ordinals) for family in derived}
 
-    def run(block: EventBlock, events: Int64s, results: Results) -> None:
-        chosen = block.select(events, prefixes)
-        extended = with_fields(chosen, prefixes)
+    groups = group_by_depth(prefixes)
+
+    def add(extended: EventBlock, events: Int64s, results: Results) -> None:
         attribute = np.array([ordinals.get(name, -1) for name in extended.attributes], np.int32)
         if (attribute >= 0).any():
             entries = Entries(events.astype(np.int32)[extended.entry_event], extended.term, extended.weight)
             results.add_values(attribute[extended.term_attribute], extended.keys, entries)
         for family, own in members.items():
             _add_columns(family, own, extended, events, results)
+
+    def run(block: EventBlock, events: Int64s, results: Results) -> None:
+        chosen = block.select(events, prefixes)
+        if is_too_large(chosen, len(groups) + len(chosen.field_blocks)):
+            for group in groups:
+                add(with_fields(chosen.take(np.arange(1)), group), events, results)  # a copy, whose cache is dropped
+        else:
+            add(with_fields(chosen, prefixes), events, results)
 
     return Evaluator(run, attributes=list(ordinals), reads=Projection(prefixes=prefixes), reads_documents=True)
 
@@ -107,7 +116,7 @@ def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int
 
 def _add_columns(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s | None, results: Results) -> None:
     """Add the values of a family. ``events`` has the numbers of the block's events, if they differ from its own."""
-    for column in columns_of(block, family):
+    for column in iter_columns(block, family):
         keys = [number_rows(column.numbers)] if len(column.numbers.whole) else []
         keys += [Texts.of(column.texts).keys] if column.texts else []
         entries = column.entries

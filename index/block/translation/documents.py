@@ -14,12 +14,16 @@ import numpy as np
 from tocsin.index.block.format.layout import Bools
 from tocsin.index.block.side_indexes.evaluator import Results
 from tocsin.index.columns.exact_numbers import ExactNumbers
+from tocsin.index.columns.memory_budget import charge
 from tocsin.index.columns.value_rows import number_rows
 from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.events.block_arrays import UNKNOWN
 from tocsin.index.events.column import Entries
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.functions.structure import Paths, are_distinct, count_items
+
+_REQUEST_BYTES = 96
+"""The peak memory for serving one request."""
 
 
 class DocumentTests:
@@ -61,6 +65,7 @@ class DocumentTests:
             is_served &= is_unknown[event]
         if not is_served.any():
             return ~is_served
+        charge(_REQUEST_BYTES * len(event))
         event, evaluator = event[is_served], evaluator[is_served]
         found = self._evaluate(block, event, evaluator)
         if (is_count := self._attribute[evaluator] >= 0).any():

@@ -289,7 +289,7 @@ def add_truths(scratch, event, start, rows, translated):  # type: ignore[no-unty
     """See `tocsin.index.block.side_indexes.evaluator.Results.add_truths`."""
     if not (reserve(translated, TERMS, len(rows)) & reserve(translated, ENTRIES, len(rows))):
         return False
-    first = translated.size[ENTRIES]
+    first = 0 if translated.size[EVENTS] == 1 else translated.size[ENTRIES]
     for i in range(len(event)):
         if i and event[i] != event[i - 1]:
             first = translated.size[ENTRIES]
@@ -308,6 +308,7 @@ def add_values(tables, scratch, attribute, keys, offsets, event, place, weight, 
     first, key_bytes, hits, pending = size[TERMS], size[KEY_BYTES], size[HITS], size[PENDING]
     for row in range(len(attribute)):
         _copy_term(attribute[row], keys, offsets, row, translated)
+    for row in place:  # a hit of a value that no event has would hide that of another; see `run_tests`
         for kind in range(2 if attribute[row] >= 0 else 0):
             translated.is_tested[first + row, kind] = tables.strings.evaluator[attribute[row], kind] >= 0
     if not run_tests(tables.strings, scratch, translated, first, size[TERMS]):

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from tocsin.index.block.chunks.translated_block import EVENTS, HITS, PENDING, REQUESTS, TERMS, Translation
+from tocsin.index.block.chunks.translated_block import ENTRIES, EVENTS, HITS, REQUESTS, TERMS, Translation
 from tocsin.index.block.side_indexes import truths
 from tocsin.index.block.translation import kernels
+from tocsin.index.block.translation.pruning import needs_pruning, prune_values
 from tocsin.index.block.translation.tables import SegmentTables, TranslationScratch
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.memory_budget import charge
@@ -40,8 +41,7 @@ class Translator:
             translation.grow()
         if status == kernels.INCOMPLETE:
             self._run_evaluators(block, translation)
-            if translation.block.size[PENDING]:
-                self._segment.strings.confirm(translation)
+            self._segment.strings.confirm(translation, self._scratch)
             kernels.finish_block(translation.block)
         if block.size > 1:
             charge(HIT_BYTES * translation.block.size.item(HITS))
@@ -73,6 +73,7 @@ class _Results:
 
     def __init__(self, segment: SegmentTables, scratch: TranslationScratch, translation: Translation) -> None:
         self._tables, self._scratch, self._translation, self._truths = segment.tables, scratch, translation, 0
+        self._strings = segment.strings
 
     def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
         size = self._translation.block.size
@@ -85,5 +86,10 @@ class _Results:
 
     def add_values(self, attribute: Int32s, keys: ByteRows, entries: Entries) -> None:
         arguments = self._tables, self._scratch, attribute, keys.data, keys.offsets, *entries
+        size = self._translation.block.size
+        first_term, first_entry = size.item(TERMS), size.item(ENTRIES)
         while not kernels.add_values(*arguments, self._translation.block):
             self._translation.grow()
+        if size.item(EVENTS) == 1 and needs_pruning(self._translation.block):
+            self._strings.confirm(self._translation, self._scratch)
+            prune_values(self._translation.block, first_term, first_entry)
