@@ -1,0 +1,1 @@
+"""The cost of loading and changing subscriptions in `tocsin.Matcher`."""

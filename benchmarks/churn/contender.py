@@ -1,0 +1,107 @@
+"""One measurement in a process of its own, whose caches are empty. It uses only the public API, so it runs any release.
+
+Arguments: the name of a function in `MEASUREMENTS`, a kind of subscription and their number. It prints a `Result`.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import sys
+import time
+from collections.abc import Callable
+from statistics import median
+from typing import Any, TypedDict
+
+from benchmarks.workloads.saved_searches import KINDS, Body, SavedSearches
+from tocsin import Matcher
+
+EVENTS, UPDATES = 200, 200
+REPLACED_SHARE, REPLACED_AT_ONCE = 0.4, 200
+
+
+class Result(TypedDict):
+    """The measured time, and a digest of the matches afterwards, which must be the same for all contenders."""
+
+    seconds: float
+    digest: str
+
+
+class Workload:
+    """A matcher, and a source of subscriptions of one kind."""
+
+    def __init__(self, kind: str, count: int) -> None:
+        self._source, self._draw = SavedSearches(), KINDS[kind]
+        self.events = [json.dumps(self._source.event()).encode() for _ in range(EVENTS)]
+        self.matcher = Matcher()
+        self.load(self.draw(range(100)))  # loads the kernels and the parser
+        self.matcher, self.count = Matcher(), count
+
+    def draw(self, numbers: range) -> dict[str, Body]:
+        """Return new subscriptions by id."""
+        return {f"{number:07}": self._draw(self._source) for number in numbers}
+
+    def load(self, subscriptions: dict[str, Body], event: int = 0) -> None:
+        """Add subscriptions and match one event, which brings them into effect."""
+        self.matcher.add_many(subscriptions)
+        self.matcher.match(self.events[event % EVENTS])
+
+
+def time_load(workload: Workload) -> float:
+    """Return the CPU time of the first load."""
+    subscriptions, started = workload.draw(range(workload.count)), time.process_time()
+    workload.load(subscriptions)
+    return time.process_time() - started
+
+
+def time_update(workload: Workload) -> float:
+    """Return the mean CPU time to replace one subscription and match one event, merges included."""
+    time_load(workload)
+    updates = [workload.draw(range(number, number + 1)) for number in range(min(UPDATES, workload.count))]
+    started = time.process_time()
+    for event, update in enumerate(updates):
+        workload.load(update, event)
+    return (time.process_time() - started) / len(updates)
+
+
+def time_slowest_step(workload: Workload) -> float:
+    """Return the slowest step, by the clock, while a share of the subscriptions is replaced in small steps."""
+    time_load(workload)
+    seconds = []
+    for first in range(0, int(REPLACED_SHARE * workload.count), REPLACED_AT_ONCE):
+        step, started = workload.draw(range(first, first + REPLACED_AT_ONCE)), time.perf_counter()
+        workload.load(step, first)
+        seconds.append(time.perf_counter() - started)
+    return max(seconds)
+
+
+def time_event(workload: Workload) -> float:
+    """Return the median CPU time to match one event."""
+    time_load(workload)
+    rounds = []
+    for _ in range(5):
+        started = time.thread_time()
+        for event in workload.events:
+            workload.matcher.match(event)
+        rounds.append((time.thread_time() - started) / EVENTS)
+    return median(rounds)
+
+
+MEASUREMENTS: dict[str, Callable[[Workload], float]] = {
+    "load": time_load,
+    "update": time_update,
+    "slowest": time_slowest_step,
+    "event": time_event,
+}
+
+
+def measure(name: str, kind: str, count: int) -> Result:
+    """Run one measurement."""
+    workload = Workload(kind, count)
+    seconds = MEASUREMENTS[name](workload)
+    matches: Any = [[(match.id, match.score) for match in own] for own in workload.matcher.match_many(workload.events)]
+    return Result(seconds=seconds, digest=hashlib.sha256(json.dumps(matches).encode()).hexdigest())
+
+
+if __name__ == "__main__":
+    print(json.dumps(measure(sys.argv[1], sys.argv[2], int(sys.argv[3]))))

@@ -1,0 +1,116 @@
+"""Measure loading and changing subscriptions in `tocsin.Matcher`, and single events, beside a release.
+
+Workload: the nine kinds of `benchmarks.workloads.saved_searches`, seed 1. Each measurement has a process of its own.
+The present code and the release take turns, their matches must agree, and the median of the rounds counts.
+
+Command: ``python -m benchmarks.churn [load|update|slowest|event ...] [--kind TEXT] [--scale 1] [--rounds 3]``
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from benchmarks.support import command
+from benchmarks.support.releases import ROOT, check_out
+from benchmarks.support.results import RESULTS, read_rows, require_folder, write_json
+from benchmarks.support.samples import Samples, format_ratio, format_spread
+from benchmarks.support.tables import format_figures
+from benchmarks.workloads.saved_searches import KINDS
+from tocsin.schemas.errors import TocsinError
+
+RELEASE = "c7a8527"
+
+
+class Case(NamedTuple):
+    """A measurement of `benchmarks.churn.contender`, and the kinds and number of subscriptions that it runs on."""
+
+    title: str
+    kinds: Sequence[str]
+    subscriptions: int
+
+
+CASES = {
+    "load": Case("Load", tuple(KINDS), 20_000),
+    "update": Case("One update and one match", ("price alert", "keywords", "nested pattern"), 20_000),
+    "slowest": Case("Slowest step while 40 % are replaced", ("nested pattern",), 60_000),
+    "event": Case("One event", tuple(KINDS), 5_000),
+}
+
+
+class Row(msgspec.Struct):
+    """The milliseconds of each round, for the present code and for the release."""
+
+    case: str
+    kind: str
+    subscriptions: int
+    present: Samples
+    release: Samples
+
+
+def main(argv: Sequence[str] | None = None) -> None:
+    """Run the benchmark, print its table and store the figures in ``benchmarks/results``."""
+    options = _parse_options(argv)
+    require_folder(RESULTS)
+    release, file, fresh = check_out(options.release), RESULTS / "churn.json", []
+    for name in options.cases or CASES:
+        for kind in (kind for kind in CASES[name].kinds if options.kind in kind):
+            print(f"{name}: {kind}", file=sys.stderr, flush=True)
+            count = max(1, round(CASES[name].subscriptions * options.scale))
+            fresh.append(measure(name, kind, count, options.rounds, release))
+    write_json(file, list({(row.case, row.kind): row for row in (*read_rows(file, Row), *fresh)}.values()))
+    print(format_rows(fresh, options.release))
+
+
+def measure(name: str, kind: str, count: int, rounds: int, release: Path | None) -> Row:
+    """Run a case on the present code and on a release's import folder, which is by default the present one."""
+    row, digests = Row(name, kind, count, [], []), set()
+    for _ in range(rounds):
+        for samples, folder in ((row.present, None), (row.release, release)):
+            # Compiling inline keeps the oracle from answering in the engine's place.
+            environment = {"PYTHONPATH": os.pathsep.join(map(str, (folder or ROOT, ROOT))), "TOCSIN_COMPILE": "inline"}
+            script = [sys.executable, "-P", "-m", "benchmarks.churn.contender", name, kind, str(count)]
+            result = json.loads(subprocess.check_output(script, env=os.environ | environment))
+            samples.append(1000 * result["seconds"])
+            digests.add(result["digest"])
+    if len(digests) > 1:
+        raise TocsinError(f"the present code and the release have different matches after {name!r} with {kind!r}")
+    return row
+
+
+def format_rows(rows: Sequence[Row], release: str) -> str:
+    """Return the results as a table."""
+    header = ("Case", "Kind", "Subscriptions", "ms", f"{release}, ms", "Speed-up")
+    cells = (
+        (
+            CASES[row.case].title,
+            row.kind,
+            f"{row.subscriptions:,}",
+            format_spread(row.present),
+            format_spread(row.release),
+            format_ratio(row.release, row.present),
+        )
+        for row in rows
+    )
+    return format_figures(header, cells, labels=2)
+
+
+def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
+    parser = command.parser("benchmarks.churn", __doc__)
+    parser.add_argument("cases", nargs="*", metavar="CASE", help=f"{', '.join(CASES)} (default: all)")
+    parser.add_argument("--kind", default="", metavar="TEXT", help="only the kinds whose name contains this")
+    parser.add_argument("--rounds", type=command.count, default=3)
+    parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for the number of subscriptions")
+    parser.add_argument("--release", default=RELEASE, metavar="COMMIT", help=f"the release (default: {RELEASE})")
+    options = parser.parse_args(argv)
+    for name in set(options.cases) - set(CASES):
+        parser.error(f"there is no case {name!r}; choose from {', '.join(CASES)}")
+    return options
