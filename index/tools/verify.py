@@ -18,6 +18,7 @@ from tocsin.index.reference.oracle import match_subscription
 from tocsin.index.search.merged_matches import MergedMatches
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.tools.live import Addresses, live_addresses, read_subscriptions
+from tocsin.index.tools.result_rule import Match, rank_key
 from tocsin.schemas.records import Event
 
 TOP_K = 10
@@ -44,6 +45,8 @@ class Difference(NamedTuple):
     expected_rank, found_rank
         The rank implied by scores and ids, and the rank that the engine gave. None if the ranks agree or there is no
         such match.
+    violation
+        What `tocsin.index.tools.result_rule` found, if it made the comparison.
     """
 
     event: int
@@ -52,6 +55,7 @@ class Difference(NamedTuple):
     found: int | None
     expected_rank: int | None = None
     found_rank: int | None = None
+    violation: str = ""
 
 
 @dataclass
@@ -156,37 +160,34 @@ def _compare_ranks(
 ) -> None:
     best = snapshot.match(_block(events, TOP_K))
     for event in range(len(events)):
-        everything = _ranked(snapshot, _of_event(found, event))
-        ordered = sorted(everything)
+        everything = _ranked(snapshot, matches_of_event(found, event))
+        ordered = sorted(everything, key=rank_key)
         _compare_order(event, ordered, everything, report)
-        _compare_order(event, ordered[:TOP_K], _ranked(snapshot, _of_event(best, event)), report)
+        _compare_order(event, ordered[:TOP_K], _ranked(snapshot, matches_of_event(best, event)), report)
 
 
-def _of_event(found: MergedMatches, event: int) -> MergedMatches:
-    start, stop = np.searchsorted(found.event, [event, event + 1])
-    return _select(found, slice(start, stop))
+def matches_of_event(found: MergedMatches, event: int) -> MergedMatches:
+    """Return one event's matches without copying."""
+    start, stop = np.searchsorted(found.event, np.array([event, event + 1], found.event.dtype)).tolist()
+    return found.part(start, stop)
 
 
-def _select(found: MergedMatches, rows: slice | npt.NDArray[np.bool_]) -> MergedMatches:
+def _select(found: MergedMatches, rows: npt.NDArray[np.bool_]) -> MergedMatches:
     return MergedMatches(
         found.event[rows], found.segment[rows], found.subscription[rows], found.score[rows], found.rank[rows]
     )
 
 
-_Ranked = list[tuple[int, bytes]]
-"""(negated score, UTF-8 id) pairs, which sort in rank order."""
+def _ranked(snapshot: Snapshot, rows: MergedMatches) -> list[Match]:
+    return list(map(Match, snapshot.ids(rows), rows.score.tolist()))
 
 
-def _ranked(snapshot: Snapshot, rows: MergedMatches) -> _Ranked:
-    return list(zip((-rows.score).tolist(), snapshot.ids(rows), strict=True))
-
-
-def _compare_order(event: int, ordered: _Ranked, found: _Ranked, report: VerificationReport) -> None:
+def _compare_order(event: int, ordered: list[Match], found: list[Match], report: VerificationReport) -> None:
     """Report the first rank at which two lists differ."""
     for rank, entry in enumerate(ordered, 1):
         if rank > len(found) or found[rank - 1] != entry:
             place = found.index(entry) + 1 if entry in found else None
-            points, id_ = -entry[0], entry[1].decode()
+            points, id_ = entry.score, entry.id.decode()
             report.add(Difference(event, id_, points, None if place is None else points, rank, place))
             return
 

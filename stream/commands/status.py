@@ -115,3 +115,6 @@ def _rates(rates: Rates) -> Iterator[tuple[str, str]]:
         "dead letters",
         f"{sum(rates.dead_letters.values()):,}" + (f" ({letters})" if letters else " since the job started"),
     )
+    differences = rates.ratification_differences
+    verdict = f"{format_count(differences, 'difference')}; see the job's log" if differences else "no difference"
+    yield "ratification", f"{format_count(rates.ratified_pairs, 'pair')} checked since the job started, {verdict}"

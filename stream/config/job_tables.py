@@ -92,6 +92,13 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         ),
     ] = "match"
     include_event: Annotated[bool, Meta(description="Whether notifications include the event's body.")] = False
+    ratify: Annotated[
+        bool,
+        Meta(
+            description="Whether the job compares a sample of its results with direct evaluation, within 2% of its "
+            "CPU time. Differences are counted and logged."
+        ),
+    ] = True
     master: Annotated[Master, Meta(description="Spark master URL, for example local[*] or spark://host:7077.")] = (
         "local[*]"
     )

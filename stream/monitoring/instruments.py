@@ -24,6 +24,7 @@ from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.query_names import ALERTS, EVENTS, SUBSCRIPTIONS
 from tocsin.stream.monitoring.alert_instruments import AlertInstruments
+from tocsin.stream.monitoring.ratification import RatificationInstruments
 from tocsin.stream.monitoring.weighted_histogram import WeightedHistogram
 from tocsin.stream.workers.rows import Counts
 
@@ -68,6 +69,7 @@ class Instruments:
         self._add_batches(registry)
         self._add_index(registry)
         self.alerts = AlertInstruments(registry, partial(self.transaction, ALERTS))
+        self._ratification = RatificationInstruments(registry)
         self._begin_at_zero()
 
     def _begin_at_zero(self) -> None:
@@ -171,6 +173,7 @@ class Instruments:
         """Add the workers' counts and times for one micro-batch."""
         self._records.labels(query).inc(counts.records)
         self._matches.inc(counts.matches)
+        self._ratification.add(counts)
         for phase in WORKER_PHASES:
             self._workers.labels(phase).inc(getattr(counts, f"{phase}_ns") / 1e9)
 

@@ -72,7 +72,7 @@ class IndexStatus(msgspec.Struct):
 
 
 class Rates(msgspec.Struct):
-    """The job's current throughput, and its latency and dead letters since startup."""
+    """The job's current throughput, and its latency, dead letters and ratification since startup."""
 
     events_per_second: float
     matches_per_second: float
@@ -80,6 +80,8 @@ class Rates(msgspec.Struct):
     latency_p50_seconds: float | None
     latency_p99_seconds: float | None
     dead_letters: dict[str, int]
+    ratified_pairs: int = 0
+    ratification_differences: int = 0
 
 
 class Status(msgspec.Struct):
@@ -192,6 +194,8 @@ def _rates(url: str) -> Rates | None:
         quantile(buckets, 0.5),
         quantile(buckets, 0.99),
         dict(sorted(letters.items())),
+        int(now.get(("tocsin_ratification_pairs_total", ""), 0)),
+        int(now.get(("tocsin_ratification_differences_total", ""), 0)),
     )
 
 

@@ -19,6 +19,7 @@ from tocsin.stream.commit.checkpoint import batch_end_offsets, query_identity
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.common.offsets import Offsets, distance
 from tocsin.stream.counts.recorder import MatchRecorder
+from tocsin.stream.monitoring.ratification import FindingLog
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.match_passes import MatchPasses
@@ -50,6 +51,7 @@ class EventBatches(QueryBatches):
     counts: MatchRecorder | None = None
     barrier: Barrier = field(default_factory=Barrier)
     alerts: AlertFeed | None = None
+    findings: FindingLog | None = None
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Match and commit one micro-batch; safe to run again. The numbers are the steps of ``docs/delivery.md``."""
@@ -80,6 +82,8 @@ class EventBatches(QueryBatches):
             self.size.observe(events, (done - waited) / 1e9)
         if self.counts is not None:
             self.counts.record(rows.values_of(results, Kind.MATCH_COUNTS))
+        if self.findings is not None:
+            self.findings.write(rows.all_findings(results))
         matched = done - round(1e9 * committed.seconds)
         self.metrics.matched(
             rows.total_counts(results),

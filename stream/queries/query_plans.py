@@ -18,6 +18,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.acknowledged import AcknowledgedEnd
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.monitoring.metrics import Metrics
+from tocsin.stream.monitoring.ratification import FindingLog
 from tocsin.stream.queries.batch_size import MIN_EVENTS, BatchSize
 from tocsin.stream.queries.batches import BatchFunction
 from tocsin.stream.queries.event_query import EventBatches
@@ -163,6 +164,7 @@ class QueryPlans:
             matches_at_once=job.max_matches_at_once,
             shards=job.shards,
             encoding=notification_encoding(self.settings),
+            ratify=job.ratify,
         )
         patience = self.settings.subscriptions.open_transaction_seconds
         batches = EventBatches(
@@ -180,6 +182,7 @@ class QueryPlans:
             counts=self.counts,
             barrier=Barrier() if prepared.state is None else prepared.state.barrier,
             alerts=self.alerts,
+            findings=FindingLog(self.settings, self.say),
         )
         if self.alerts is not None:
             self.alerts.on_tick = batches.end_idle_round

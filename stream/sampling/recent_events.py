@@ -14,7 +14,6 @@ from typing import NamedTuple
 from confluent_kafka import Message
 
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
-from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Event
 from tocsin.stream.alerts.clock import GRACE
@@ -25,8 +24,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
 from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.startup.config_checks import event_decoding
-from tocsin.stream.workers.decoding import event_decoder
-from tocsin.stream.workers.record_headers import is_opaque_cloud_event, with_metadata
+from tocsin.stream.workers.reference_decoding import decode_record
 
 POLL_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for the next record before the read fails."""
@@ -72,18 +70,23 @@ def sample_of_topic(settings: Settings, size: int) -> Sample:
     now, retained = time_ns() // 1000, _retained(settings)
     ranges = _latest(retained, size)
     records = sorted(_read(settings, ranges), key=lambda record: (record.timestamp()[1], record.offset()), reverse=True)
-    sample, valid = _decode(settings, records)
+    sample, valid = decode_records(settings, records)
     truncated = [key for key in ranges if ranges[key] != retained[key]]
     return sample._replace(history=_history(valid, _period_start(records, truncated, now), now))
 
 
 def read_event_at(settings: Settings, topic: str, partition: int, offset: int) -> Event | None:
     """Return the event at a position of an events topic, or None if there is no valid event there."""
-    key = (topic, partition)
-    if topic not in settings.topics.event_topics or offset not in _retained(settings).get(key, ()):
-        return None
-    sample, _ = _decode(settings, list(_read(settings, {key: range(offset, offset + 1)})))
+    sample, _ = decode_records(settings, read_offsets(settings, topic, partition, range(offset, offset + 1)))
     return next(iter(sample.events), None)
+
+
+def read_offsets(settings: Settings, topic: str, partition: int, offsets: range) -> list[Message]:
+    """Return the retained records at some offsets of a partition; none unless the topic is an events topic."""
+    key = (topic, partition)
+    retained = _retained(settings).get(key, range(0)) if topic in settings.topics.event_topics else range(0)
+    wanted = range(max(offsets.start, retained.start), min(offsets.stop, retained.stop))
+    return list(_read(settings, {key: wanted})) if wanted else []
 
 
 def _latest(retained: Ranges, size: int) -> Ranges:
@@ -140,24 +143,17 @@ def _read(settings: Settings, ranges: Ranges) -> Iterator[Message]:
             yield from records
 
 
-def _decode(settings: Settings, records: list[Message]) -> tuple[Sample, list[Message]]:
+def decode_records(settings: Settings, records: list[Message]) -> tuple[Sample, list[Message]]:
     """Return the valid events, and their records."""
     decoding = event_decoding(settings)
-    decoders = {topic: event_decoder(decoding.of_topic(topic)) for topic in settings.topics.event_topics}
-    uses_registry = settings.events.format.endswith("_registry")
     sample, valid = Sample([], [], [], 0), []
     for record in records:
-        topic, body = record.topic() or "", record.value() or b""
-        headers = tuple(headers_of(record))
-        schema_id = [value for name, value in headers if uses_registry and name == SCHEMA_HEADER][-1:]
-        time = _timestamp_of(record)
+        topic, headers = record.topic() or "", tuple(headers_of(record))
         try:
-            event = decoders[topic](body, time, *schema_id)
-        except ValidationError as error:
-            if not is_opaque_cloud_event(headers, "event.empty" if record.value() is None else error.code):
-                continue
-            event, body = Event({}, time=time, source={}), b"{}"
-        sample.events.append(with_metadata(event, topic, record.key(), headers))
+            event, body = decode_record(decoding, topic, record.key(), record.value(), headers, record.timestamp()[1])
+        except ValidationError:
+            continue
+        sample.events.append(event)
         sample.bodies.append(body)
         sample.names.append(f"{topic}/{record.partition()}/{record.offset()}")
         valid.append(record)

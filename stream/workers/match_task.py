@@ -20,7 +20,8 @@ from tocsin.stream.workers.encoding import Encoding, NotificationEncoder, notifi
 class MatchTask(msgspec.Struct, frozen=True):
     """The parameters of the matching tasks of one micro-batch. Equal parameters and input give equal output.
 
-    Events below the ``committed`` offsets were delivered by an earlier run and are skipped.
+    Events below the ``committed`` offsets were delivered by an earlier run and are skipped. ``ratify`` adds counts and
+    findings from a random sample, and changes no record.
     """
 
     index: str
@@ -37,6 +38,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     shards: int = 1
     committed: Offsets = {}
     encoding: Encoding = Encoding()
+    ratify: bool = False
 
     @property
     def encoder(self) -> NotificationEncoder:

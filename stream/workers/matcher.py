@@ -20,10 +20,12 @@ from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.decoding.projection import projection_of
 from tocsin.index.engines import engine_named
+from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.observer import StatisticsObserver
 from tocsin.index.search.reader import IndexReader, Snapshot
 from tocsin.index.segments.record_metadata import needs_metadata
 from tocsin.index.segments.shards import Shard
+from tocsin.index.tools.ratify import BlockResult
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.counts.tally import MatchTally
@@ -39,6 +41,7 @@ from tocsin.stream.workers.notifications import (
     event_parts,
     event_payloads,
 )
+from tocsin.stream.workers.ratifier import Answered, ratifier
 
 __all__ = ["GREGORIAN_MILLIS", "ROW_BYTES", "EncodedEvent", "MatchTask", "MatchedBlock", "Record", "event_parts"]
 
@@ -74,7 +77,7 @@ def match_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterato
     except TocsinError as error:
         yield from rows.error_rows(error, batches)
     else:
-        yield from rows.summary(run.counts, run.millis)
+        yield from rows.summary(run.counts, run.millis, run.findings)
         yield from rows.tally_rows(run.tally)
 
 
@@ -112,6 +115,7 @@ class MatchRun:
     marked: int = 0
     events_at_once: int = EVENTS_PER_BLOCK
     tally: MatchTally = field(default_factory=MatchTally)
+    findings: list[rows.Finding] = field(default_factory=list)
 
     def answer(self, matched: MatchedBlock) -> Iterator[pa.RecordBatch]:
         """Yield the notifications and dead letters of one block, and count them."""
@@ -145,13 +149,24 @@ def _not_committed(task: MatchTask, batch: pa.RecordBatch) -> pa.RecordBatch:
     return batch if pending.all() else batch.filter(pa.array(pending))
 
 
+def decode_block(task: MatchTask, snapshot: Snapshot, records: pa.RecordBatch) -> EventBatch:
+    """Decode the attributes that a snapshot's subscriptions use; raises like `decode_batch`."""
+    metadata = any(needs_metadata(live.segment.file.notes) for live in snapshot.segments)
+    return decode_batch(task, records, projection_of(snapshot), metadata)
+
+
+def match_block(snapshot: Snapshot, block: EventBlock, most: int | None = None) -> BlockResult:
+    """Match the subscriptions without and with alert policies; raises like `Snapshot.match`."""
+    found, alerting = snapshot.without_policies.match(block, most), snapshot.with_policies
+    return BlockResult(snapshot, found, {} if alerting is None else match_policies(alerting, block, most))
+
+
 def _match_slices(run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
     """Decode and match a batch, one block at a time."""
-    metadata = any(needs_metadata(live.segment.file.notes) for live in snapshot.segments)
     for start in range(0, batch.num_rows, EVENTS_PER_BLOCK):
         records = batch.slice(start, EVENTS_PER_BLOCK)
         started = perf_counter_ns()
-        decoded = decode_batch(run.task, records, projection_of(snapshot), metadata)
+        decoded = decode_block(run.task, snapshot, records)
         run.counts.decode_ns += perf_counter_ns() - started
         yield from _match_parts(run, snapshot, records, decoded)
 
@@ -160,15 +175,13 @@ def _match_parts(
     run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch, decoded: EventBatch
 ) -> Iterator[pa.RecordBatch]:
     """Match a decoded block in parts, halving their size for the rest of the task if there are too many matches."""
-    start, counts, most, alerting = 0, run.counts, run.task.matches_at_once, snapshot.with_policies
-    plain = snapshot if alerting is None else snapshot.without_policies
+    start, counts, plain = 0, run.counts, snapshot.without_policies
     while start < batch.num_rows:
         stop = min(start + run.events_at_once, batch.num_rows)
         started = perf_counter_ns()
         part = decoded.part(start, stop)
         try:
-            found = plain.match(part.block, most)
-            for_policies = {} if alerting is None else match_policies(alerting, part.block, most)
+            result = match_block(snapshot, part.block, run.task.matches_at_once)
         except TooManyMatches:
             run.events_at_once = (stop - start) // 2
             counts.match_ns += perf_counter_ns() - started
@@ -176,15 +189,18 @@ def _match_parts(
         if snapshot.segments:
             observer(run.task.index, run.shard).see(part.block)
         matched = perf_counter_ns()
-        letters = list(part.letters.values())
+        found, letters = result.found, list(part.letters.values())
         block = MatchedBlock(plain, found, part.block, part.records, part.events, letters, part.copied, part.valid)
         yield from run.answer(block)
-        if for_policies:
-            yield from run.report(_complete_events(run.task, block, for_policies))
+        if result.for_policies:
+            yield from run.report(_complete_events(run.task, block, result.for_policies))
         counts.records += stop - start
         counts.match_ns += matched - started
         counts.encode_ns += perf_counter_ns() - matched
-        yield from run.marks(batch.slice(start, stop - start))
+        records = batch.slice(start, stop - start)
+        if run.task.ratify:
+            ratifier().check(run.task, run.shard, Answered(records, part.rows - start, result), counts, run.findings)
+        yield from run.marks(records)
         start = stop
 
 

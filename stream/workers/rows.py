@@ -59,6 +59,8 @@ class Kind(IntEnum):
     """value: the task's matches by subscription, from `MatchTally.take_encoded`."""
     ALERT_LOG = 22
     """key and value of a message of `tocsin.stream.encoding.alert_log`."""
+    FINDING = 23
+    """value: a `Finding` in MessagePack."""
     OVERFLOW = 97
     """Replaces the rest of an output that is too large to return to the driver."""
     OUTCOME = 98
@@ -83,7 +85,7 @@ SPARK_SCHEMA = "kind byte, key binary, value binary"
 
 
 class Counts(msgspec.Struct):
-    """A task's counters for the metrics. Times are wall-clock nanoseconds."""
+    """A task's counters for the metrics. Times are wall-clock nanoseconds, but ratification's is CPU time."""
 
     records: int = 0
     matches: int = 0
@@ -91,6 +93,11 @@ class Counts(msgspec.Struct):
     decode_ns: int = 0
     match_ns: int = 0
     encode_ns: int = 0
+    ratified_pairs: int = 0
+    ratification_differences: int = 0
+    ratification_timeouts: int = 0
+    ratification_errors: int = 0
+    ratification_ns: int = 0
 
     def add(self, other: Counts) -> None:
         """Add another task's counts to these."""
@@ -98,7 +105,24 @@ class Counts(msgspec.Struct):
             setattr(self, name, getattr(self, name) + getattr(other, name))
 
 
+class Finding(msgspec.Struct, frozen=True):
+    """A difference that ratification found in an event's result, or an error that it met.
+
+    ``block`` has the first and last offset that were matched together. ``id`` is None if no subscription is concerned.
+    """
+
+    topic: str
+    partition: int
+    offset: int
+    block: tuple[int, int]
+    version: int
+    id: str | None
+    text: str
+    is_error: bool = False
+
+
 _counts_decoder = msgspec.msgpack.Decoder(Counts)
+_finding_decoder = msgspec.msgpack.Decoder(Finding)
 _with_headers_decoder = msgspec.msgpack.Decoder(tuple[list[tuple[str, Any]], bytes])
 _with_topic_decoder = msgspec.msgpack.Decoder(tuple[str, list[tuple[str, Any]], bytes])
 _moments_decoder = msgspec.msgpack.Decoder(list[tuple[int, int]])
@@ -148,9 +172,13 @@ def error_rows(error: TocsinError, unread: Iterable[pa.RecordBatch]) -> Iterator
     yield record_batch(kind, [None], [str(error).encode()])
 
 
-def summary(counts: Counts, milliseconds: Sequence[npt.NDArray[np.int64]]) -> Iterator[pa.RecordBatch]:
-    """Yield a task's final rows: its counts and the timestamps of its events."""
+def summary(
+    counts: Counts, milliseconds: Sequence[npt.NDArray[np.int64]], findings: Sequence[Finding] = ()
+) -> Iterator[pa.RecordBatch]:
+    """Yield a task's final rows: its counts, its findings and the timestamps of its events."""
     yield struct_row(Kind.COUNTS, counts)
+    for finding in findings:
+        yield struct_row(Kind.FINDING, finding)
     if milliseconds:
         yield record_batch(
             Kind.PUBLISHED, [None], [msgspec.msgpack.encode(timestamp_counts(np.concatenate(milliseconds)))]
@@ -188,6 +216,11 @@ def timestamp_counts(milliseconds: npt.NDArray[np.int64]) -> list[tuple[int, int
 def all_timestamp_counts(batches: Sequence[pa.RecordBatch]) -> list[tuple[int, int]]:
     """Return the (timestamp, count) pairs of all `PUBLISHED` rows."""
     return [pair for value in values_of(batches, Kind.PUBLISHED) for pair in _moments_decoder.decode(value)]
+
+
+def all_findings(batches: Sequence[pa.RecordBatch]) -> list[Finding]:
+    """Return the values of all `FINDING` rows."""
+    return [_finding_decoder.decode(value) for value in values_of(batches, Kind.FINDING)]
 
 
 def total_counts(batches: Sequence[pa.RecordBatch]) -> Counts:

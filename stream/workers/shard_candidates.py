@@ -85,7 +85,7 @@ def shard_candidates(task: MatchTask, shard: Shard, batches: Iterator[pa.RecordB
         yield from map(_eventless, rows.error_rows(error, batches))
     else:
         run.finish()
-        yield from map(_eventless, rows.summary(run.counts, run.millis))
+        yield from map(_eventless, rows.summary(run.counts, run.millis, run.findings))
 
 
 @dataclass

@@ -12,9 +12,13 @@ from typing import Any
 import pytest
 
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, set_topic_config
+from tests.support.stream.ratification import ratification_of
 from tests.support.waiting import wait_for
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.topics import ensure_topics
+
+BATCHES_TO_RATIFY = 30
+"""A run of a few selected tests can end before a worker has earned the CPU time for a check."""
 
 
 @pytest.fixture(scope="module", params=["thread", pytest.param("process", marks=pytest.mark.exhaustive)])
@@ -28,12 +32,15 @@ def shared_job(broker: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     """The job, not yet started. Its low limits make small tests span several batches and spool their output."""
     folder = tmp_path_factory.mktemp("shared")
     limits = {"max_events_per_batch": 100, "max_subscriptions_per_batch": 500, "spool_bytes": 10_000}
-    job = JobUnderTest(broker.bootstrap_servers, Topics(), folder, **limits)
+    job = JobUnderTest(broker.bootstrap_servers, Topics(), folder, metrics_file=folder / "metrics", **limits)
     ensure_topics(job.settings)
     for topic in (job.topics.events, job.topics.subscriptions):  # test_timestamps.py writes far-future timestamps
         set_topic_config(broker.bootstrap_servers, topic, "message.timestamp.after.max.ms", str(2**63 - 1))
     yield job
     job.clean_up()
+    batches, pairs, problems = ratification_of(job)
+    assert problems == []
+    assert pairs or batches < BATCHES_TO_RATIFY, "the job has checked none of its results"
 
 
 @pytest.fixture(scope="module")
@@ -57,6 +64,7 @@ def live(broker: Any, shared_job: JobUnderTest) -> Iterator[tuple[JobUnderTest, 
         client.letters.clear()
         job.clear_log()
         yield job, client
+    assert ratification_of(job).problems == []
 
 
 def _subscription_ids(job: JobUnderTest) -> list[bytes]:

@@ -40,6 +40,8 @@ class Report:
         Number of runs, counting each ``--resume``.
     brokers, must_stay_up
         The number of brokers, and whether an exit of the job is a failure.
+    ratified, unratified
+        The pairs that the job's ratification has checked, and the differences and errors that it has reported.
     """
 
     faults: Counter[str] = field(default_factory=Counter)
@@ -56,6 +58,8 @@ class Report:
     runs: int = 1
     brokers: int = 1
     must_stay_up: bool = False
+    ratified: int = 0
+    unratified: list[str] = field(default_factory=list)
 
     def save(self, file: Path) -> None:
         """Write everything to a file that `load` reads."""
@@ -111,8 +115,13 @@ class Report:
 
     @property
     def good(self) -> bool:
-        """Whether no notification was lost, duplicated or wrong, and the job never got stuck or exited unduly."""
-        return self.total.good and not self.stuck.total() and not (self.must_stay_up and self.ended.total())
+        """Whether the notifications were right, the job has ratified some, and it never got stuck or exited unduly."""
+        stayed_up = not self.stuck.total() and not (self.must_stay_up and self.ended.total())
+        return self.total.good and stayed_up and self.ratified > 0 and not self.unratified
+
+    def ratification(self) -> list[str]:
+        """Return the lines that describe the job's own checks."""
+        return [f"{self.ratified:,} pairs ratified by the job, {len(self.unratified)} problems", *self.unratified[:10]]
 
     def rows(self) -> list[list[str]]:
         """Return the table's rows, in `COLUMNS`."""
@@ -143,7 +152,7 @@ class Report:
             table.add_row(*row)
         console.print(table)
         skipped = [f"skipped: {kind}, {reason}" for kind, reason in self.skipped.items()]
-        for line in [*skipped, *self.total.examples, *self.reasons]:
+        for line in [*skipped, *self.total.examples, *self.reasons, *self.ratification()]:
             console.print(line, markup=False)
 
     def markdown(self, seed: int, commit: str = "driver", shards: int = 1, policies: bool = False) -> str:

@@ -7,7 +7,8 @@ The job runs on local[2] with two partitions, reaches one broker through a proxy
 One writer continuously publishes events and changes a few dozen subscriptions. Faults are 0.1 to 1 s apart. After each
 fault, the job must commit all published events; it counts as stuck after `tests.e2e.harness.PATIENCE` seconds without
 progress. The notifications are then compared with the oracle and the table is written, so an interrupted run keeps its
-results. ``--resume`` continues such a run with a new job and broker.
+results. ``--resume`` continues such a run with a new job and broker. The run also fails if the job's own
+ratification reports a difference or an error, or checks nothing.
 
 With ``--brokers 3`` the job connects directly to a replicated cluster, the faults are those of
 `tests.faults.cluster_faults`, and an exit of the job is a failure too.
@@ -43,6 +44,9 @@ from tocsin.stream.jvm.broker import HOST, Broker, free_port
 ATTEMPTS = 3
 """Restarts of an exited or stalled job per fault; notifications that are still missing then count as lost."""
 
+METRICS_SECONDS = 10.0
+"""How long a short run waits for the job to write its next metrics."""
+
 KINDS = {1: sorted(FAULTS), 3: sorted(CLUSTER_FAULTS)}
 """The kinds of fault by number of brokers."""
 
@@ -54,6 +58,7 @@ class Trial:
         self._world = world
         self._report = report
         self._before = (report.seconds, report.events, report.changes, report.aborted)
+        self._ratified_before = report.ratified, report.unratified
         report.must_stay_up = world.must_stay_up
         self._order = Order()
         world.job.start()
@@ -87,6 +92,10 @@ class Trial:
         if self._load.history.unsettled:
             self._judge()
             on_progress(self._report)
+        until = time.monotonic() + METRICS_SECONDS
+        while not self._report.ratified and time.monotonic() < until:
+            time.sleep(0.1)
+            self._read_ratification()
         return self._report
 
     def close(self) -> None:
@@ -107,6 +116,12 @@ class Trial:
         report.events = events + load.history.events
         report.changes = changes + load.history.now
         report.aborted = aborted + load.aborted
+        self._read_ratification()
+
+    def _read_ratification(self) -> None:
+        pairs, problems = self._world.ratification()
+        self._report.ratified = self._ratified_before[0] + pairs
+        self._report.unratified = self._ratified_before[1] + problems
 
     def _inject(self, kind: str) -> None:
         pending = self._load.produce()  # in flight during the fault

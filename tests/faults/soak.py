@@ -4,7 +4,8 @@ Command: ``python -m tests.faults.soak --minutes 30 [--seed 1] [--table FILE]``;
 
 The load and the check of the notifications are those of `tests.faults.run`. In addition, a few thousand subscriptions
 that match no event are replaced continuously, so that the job keeps writing, merging and deleting segments. The run
-fails if a notification is lost, duplicated or wrong, if the job exits or stalls, or if it logs an error.
+fails if a notification is lost, duplicated or wrong, if the job exits or stalls, if it logs an error, or if its
+ratification reports a difference or checks nothing.
 """
 
 from __future__ import annotations
@@ -161,6 +162,7 @@ def main() -> int:
         f"{total.right:,} correct, {total.lost:,} lost, {total.doubled:,} duplicated, {total.wrong:,} wrong",
         f"{report.ended.total()} exits, {report.stuck.total()} stalls",
         f"{errors.total():,} errors and {warnings.total():,} warnings in the logs",
+        *report.ratification(),
         *total.examples,
         *report.reasons,
         *(f"{times:,} × `{line}`" for line, times in [*errors.most_common(10), *warnings.most_common(10)]),

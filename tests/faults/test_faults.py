@@ -14,7 +14,7 @@ RESTARTS = {"driver killed", "power cut", "failpoint", "driver asleep", DISK}
 def assert_survives(kinds, folder, commit, shards=1):
     report = run(len(kinds), seed=6, kinds=sorted(kinds), folder=folder, commit=commit, shards=shards, policies=True)
     assert report.total.examples == []
-    assert report.good, report.reasons
+    assert report.good, [*report.reasons, *report.ratification()]
     assert set(report.faults) == set(kinds) - report.skipped.keys()
     assert report.total.right > 1_000
 

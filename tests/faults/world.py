@@ -14,6 +14,7 @@ import psutil
 
 from tests.e2e.harness import JobUnderTest, Topics
 from tests.faults import driver
+from tests.support.stream.ratification import ratification_of
 
 ARMED_SECONDS = 10.0
 
@@ -96,6 +97,7 @@ class World:
         folder.mkdir(parents=True)
         modes = COMMITS[self.commit]
         settings = BATCHES | self._job_settings(number) | modes[number % len(modes)]
+        settings |= {"metrics_file": folder / "metrics.jsonl"}
         job = JobUnderTest(self.servers, self._topics, folder, **settings)
         command = job.process.command
         command[command.index("-m") : command.index("--config")] = [driver.__file__]
@@ -119,6 +121,11 @@ class World:
         until = time.monotonic() + seconds
         while condition() and time.monotonic() < until:
             self.load(0.1)
+
+    def ratification(self) -> tuple[int, list[str]]:
+        """Return the pairs that all jobs have checked, and the differences and errors that they have reported."""
+        found = list(map(ratification_of, self._jobs))
+        return sum(one.pairs for one in found), [problem for one in found for problem in one.problems]
 
     def close(self) -> None:
         for job in self._jobs:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Annotated, Any
+from urllib.parse import unquote
 
 import typer
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.commands.support.open_index import IndexOption, VersionOption, open_snapshot
+from tocsin.stream.commands.support.open_index import IndexOption, VersionOption, open_snapshot, resolve_version
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     JsonOption,
@@ -15,7 +17,9 @@ from tocsin.stream.commands.support.options import (
     SetOption,
     lower_priority,
     print_message,
+    print_warning,
     printable,
+    require_utf8,
     write_line,
 )
 from tocsin.stream.commands.support.oracle_check import compare_with_oracle
@@ -27,6 +31,8 @@ if TYPE_CHECKING:
     from tocsin.index.search.reader import Snapshot
     from tocsin.index.tools.verify import Difference, VerificationReport
     from tocsin.stream.commands.support.sample import Sample
+    from tocsin.stream.config.settings import Settings
+    from tocsin.stream.sampling.rematch import Position
 
 SHOWN_DIFFERENCES = 5
 SHOWN_BYTES = 300
@@ -49,6 +55,16 @@ def verify(
     config: ConfigOption = None,
     overrides: SetOption = None,
     records: RecordsOption = None,
+    event: Annotated[
+        str | None,
+        typer.Option(metavar="TOPIC/PARTITION/OFFSET", help="Decode and match this record as the job does."),
+    ] = None,
+    block: Annotated[
+        str | None, typer.Option(metavar="FIRST-LAST", help="With --event, the offsets to match together with it.")
+    ] = None,
+    id_: Annotated[
+        str | None, typer.Option("--id", metavar="ID", help="With --event, compare only this id, percent-encoded.")
+    ] = None,
 ) -> None:
     """Compare the index's matches for real events with brute-force evaluation of every subscription.
 
@@ -57,8 +73,60 @@ def verify(
 
     The exit code is 0 if nothing differs. Otherwise it is 1, and the differences are explained.
     """
+    if event is None and (block is not None or id_ is not None):
+        raise typer.BadParameter("--block and --id need it", param_hint="--event")
+    if event is not None and (events_file is not None or seconds is not None):
+        raise typer.BadParameter("it takes neither a file of events nor --seconds", param_hint="--event")
+    position = None if event is None else _parse_position(event, block)
     lower_priority()
-    settings, snapshot = open_snapshot(context, index, version, config, overrides)
+    if position is None:
+        settings, snapshot = open_snapshot(context, index, version, config, overrides)
+        chosen = _choose_events(settings, events_file, sample, seed, records)
+        report = compare_with_oracle(snapshot, chosen.events, seed, seconds)
+    else:
+        from tocsin.stream.sampling.rematch import rematch
+
+        settings, latest = resolve_version(context, index, None, config, overrides)
+        snapshot = _open_or_latest(settings.job.index_dir, version, latest)
+        chosen, report = rematch(settings, snapshot, position, None if id_ is None else _parse_id(id_))
+    if json:
+        _print_json(snapshot, chosen, report)
+    else:
+        _print_report(snapshot, chosen, report)
+    if report.differing:
+        raise typer.Exit(FAILURE)
+
+
+def _parse_position(event: str, block: str | None) -> Position:
+    from tocsin.stream.sampling.rematch import Position
+
+    if not (place := re.fullmatch(r"([\w.-]+)/(\d{1,9})/(\d{1,18})", event, re.ASCII)):
+        raise typer.BadParameter(f"{event!r:.60} is not a position like tocsin.events/0/42", param_hint="--event")
+    offset = int(place[3])
+    ends = re.fullmatch(r"(\d{1,18})-(\d{1,18})", f"{offset}-{offset}" if block is None else block, re.ASCII)
+    if not ends or not int(ends[1]) <= offset <= int(ends[2]):
+        raise typer.BadParameter(f"{block!r:.60} is not a range FIRST-LAST around {offset}", param_hint="--block")
+    return Position(place[1], int(place[2]), offset, range(int(ends[1]), int(ends[2]) + 1))
+
+
+def _parse_id(text: str) -> str:
+    id_ = unquote(text, errors="surrogateescape")
+    require_utf8(id_, "--id")
+    return id_
+
+
+def _open_or_latest(directory: str, version: int | None, latest: int) -> Snapshot:
+    """Open a version. One from the job's log is often gone by now, while its segments live on in the latest."""
+    from tocsin.index.segments.manifest import versions
+    from tocsin.index.tools.live import open_version
+
+    if version is not None and version < latest and version not in versions(directory):
+        print_warning(f"version {version} of the index has been removed; using the latest, which may not differ")
+        version = None
+    return open_version(directory, version, whole=True)
+
+
+def _choose_events(settings: Settings, events_file: str | None, sample: int, seed: int, records: str | None) -> Sample:
     from tocsin.stream.commands.support.sample import sample_of_file, sample_of_topic
 
     if events_file is None:
@@ -69,13 +137,7 @@ def verify(
         print_message(f"skipped {format_count(chosen.refused, 'record')} that the job would reject")
     if not chosen.events:
         raise TocsinError("there are no events to match; pass a file of events, or publish some")
-    report = compare_with_oracle(snapshot, chosen.events, seed, seconds)
-    if json:
-        _print_json(snapshot, chosen, report)
-    else:
-        _print_report(snapshot, chosen, report)
-    if report.differing:
-        raise typer.Exit(FAILURE)
+    return chosen
 
 
 def _print_report(snapshot: Snapshot, chosen: Sample, report: VerificationReport) -> None:
@@ -118,6 +180,8 @@ def _describe(difference: Difference) -> str:
     def describe_score(points: int | None) -> str:
         return "no match" if points is None else f"a match with score {format_score(as_score(points))}"
 
+    if difference.violation:
+        return f"{printable(difference.id)}: the index gives {difference.violation}"
     found, expected = describe_score(difference.found), describe_score(difference.expected)
     if difference.expected_rank is not None:
         rank = "none" if difference.found_rank is None else str(difference.found_rank)
@@ -154,6 +218,7 @@ def _to_dict(snapshot: Snapshot, chosen: Sample, difference: Difference) -> dict
         "found": _score(difference.found),
         "expected_rank": difference.expected_rank,
         "found_rank": difference.found_rank,
+        "violation": difference.violation or None,
         "explanation": None if subscription is None else explanation_to_dict(explain(subscription, event)),
     }
 

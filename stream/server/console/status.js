@@ -69,7 +69,7 @@ export async function watchStatus(onStatus) {
     lag.add(status.groups?.slice(0, -1).reduce((sum, group) => sum + group.lag, 0));
     setText(byId("job"), status.job ?? "");
     showState(status);
-    setNotice(byId("trouble"), status.failure ?? status.kafka ?? status.index_error);
+    setNotice(byId("trouble"), status.failure ?? status.kafka ?? status.index_error ?? describeDifferences(status));
     showFacts(status);
     if (!status.failure) onStatus(status);
     await sleep(POLL_SECONDS);
@@ -81,11 +81,18 @@ function showState({ state, ready, alive, kafka }) {
   byId("state").className = `pill ${ready && !kafka ? "good" : alive ? "warn" : "bad"}`;
 }
 
+function describeDifferences({ rates }) {
+  if (!rates?.ratification_differences) return null;
+  return "The job found results that differ from direct evaluation. Its log has a command that reproduces them.";
+}
+
 function showFacts({ index, rates }) {
   const latencies = [rates?.latency_p50_seconds, rates?.latency_p99_seconds];
   setText(byId("subscription-count"), formatNumber(index?.subscriptions));
   setText(byId("index-size"), index ? formatBytes(index.bytes) : "–");
   setText(byId("latency"), latencies[0] == null ? "–" : latencies.map(formatSeconds).join(" / "));
+  const checks = [rates?.ratified_pairs, rates?.ratification_differences];
+  setText(byId("ratification"), rates ? checks.map((count) => formatNumber(count)).join(" / ") : "–");
 }
 
 function formatBytes(bytes) {

@@ -1,0 +1,136 @@
+"""Compares the result that an event already has with the oracle, for chosen subscriptions.
+
+Unlike `tocsin.index.tools.verify`, it runs no engine and reads only the subscriptions that it compares.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from tocsin.index.alerts.messages import AlertEvent
+from tocsin.index.events.lazy import LazySequence
+from tocsin.index.reference.oracle import match_subscription
+from tocsin.index.search.reader import LiveSegment, MergedMatches, Snapshot
+from tocsin.index.tools.result_rule import Match, policy_violation, ranking_violation
+from tocsin.index.tools.verify import Difference, matches_of_event
+from tocsin.schemas.records import Event
+
+
+class Address(NamedTuple):
+    """A stored subscription, which may have been deleted."""
+
+    live: LiveSegment
+    ordinal: int
+
+    @property
+    def id(self) -> bytes:
+        """Its UTF-8 id."""
+        return self.live.segment.rows.ids[self.ordinal]
+
+    @property
+    def is_deleted(self) -> bool:
+        """Whether the version has deleted or replaced it."""
+        dead = self.live.dead
+        place = bisect_left(dead, self.ordinal)
+        return bool(place < len(dead) and dead[place] == self.ordinal)
+
+
+class BlockResult(NamedTuple):
+    """A block's matches in a snapshot: ``found`` in ``without_policies``, and the others by row."""
+
+    snapshot: Snapshot
+    found: MergedMatches
+    for_policies: dict[int, AlertEvent]
+
+
+class EventResult:
+    """The matches of one row of a block.
+
+    Parameters
+    ----------
+    block, row
+        The block's matches, and the event's row in it.
+    event
+        The event from the reference decoder.
+    default_top
+        The top-k limit of an event without its own.
+    """
+
+    def __init__(self, block: BlockResult, row: int, event: Event, default_top: int) -> None:
+        self._snapshot, self._row, self._event = block.snapshot, row, event
+        self._top = default_top if event.top is None else event.top
+        self._plain = block.snapshot.without_policies.segments
+        self._found = matches_of_event(block.found, row)
+        self._groups = block.for_policies[row].groups if row in block.for_policies else []
+
+    def __len__(self) -> int:
+        return len(self._found.event) + sum(len(group.ids) for group in self._groups)
+
+    def reported(self, number: int) -> Address:
+        """Return the subscription of a match. Those that went to policies follow the ranked ones."""
+        if number < len(self._found.event):
+            return _address_at(self._plain, self._found, number)
+        number -= len(self._found.event)
+        for group in self._groups:
+            if number < len(group.ids):
+                return next(a for a in self.addresses_of(group.ids[number]) if a.live.segment.info.alerts)
+            number -= len(group.ids)
+        raise IndexError(number)
+
+    def addresses_of(self, id_: bytes) -> list[Address]:
+        """Return the stored versions of an id. Matches for policies have only an id, so one version stands for all."""
+        with_policies = () if self._snapshot.with_policies is None else self._snapshot.with_policies.segments
+        deleted_last = sorted(_find(with_policies, id_), key=lambda address: address.is_deleted)
+        return [*_find(self._plain, id_), *deleted_last[:1]]
+
+    def compare(self, address: Address) -> Difference | None:
+        """Evaluate a subscription with the oracle, and return how the result differs from what it may be."""
+        subscription = address.live.segment.rows.subscription(address.ordinal)
+        points = None if address.is_deleted else match_subscription(subscription, self._event)
+        id_ = subscription.id.encode()
+        expected = None if points is None else Match(id_, points)
+        if subscription.alert is None:
+            places = self._places(address)
+            scores = [int(self._found.score[place]) for place in places]
+            violation = ranking_violation(expected, places, _ranking(self._plain, self._found), self._top)
+        else:
+            groups = (group for group in self._groups if id_ in group.ids)
+            scores = [score for g in groups for one, score in zip(g.ids, g.scores, strict=True) if one == id_]
+            violation = policy_violation(expected, scores, subscription.alert, self._event)
+        if violation is None:
+            return None
+        return Difference(self._row, subscription.id, points, next(iter(scores), None), violation=violation)
+
+    def _places(self, address: Address) -> list[int]:
+        places: list[int] = np.flatnonzero(self._found.subscription == address.ordinal).tolist()
+        return [place for place in places if self._plain[self._found.segment[place]] is address.live]
+
+
+def nth_address(snapshot: Snapshot, number: int) -> Address:
+    """Return a stored subscription by its number in a snapshot that has segments. The numbers wrap around."""
+    number %= sum(live.entry.segment.count for live in snapshot.segments)
+    for live in snapshot.segments:
+        if number < live.entry.segment.count:
+            break
+        number -= live.entry.segment.count
+    return Address(live, number)
+
+
+def _address_at(segments: Sequence[LiveSegment], found: MergedMatches, place: int) -> Address:
+    return Address(segments[int(found.segment[place])], int(found.subscription[place]))
+
+
+def _ranking(segments: Sequence[LiveSegment], found: MergedMatches) -> Sequence[Match]:
+    return LazySequence(len(found.event), lambda at: Match(_address_at(segments, found, at).id, int(found.score[at])))
+
+
+def _find(segments: Sequence[LiveSegment], id_: bytes) -> Iterator[Address]:
+    for live in segments:
+        ids = live.segment.rows.ids
+        ordinal = bisect_left(ids, id_)
+        if ordinal < len(ids) and ids[ordinal] == id_:
+            yield Address(live, ordinal)

@@ -1,0 +1,71 @@
+"""What an event's result may be, judged for one subscription at a time from the oracle's score.
+
+A result is correct if it has no violation for any subscription. A change to top-k, to the order of ties or to the
+matches that reach alert policies changes this module.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from tocsin.index.reference.oracle import as_score
+from tocsin.schemas.alerts import AlertPolicy
+from tocsin.schemas.records import Event
+
+
+class Match(NamedTuple):
+    """A UTF-8 id with its fixed-point score."""
+
+    id: bytes
+    score: int
+
+
+def rank_key(match: Match) -> tuple[int, bytes]:
+    """Return the key by which an event's matches ascend."""
+    return -match.score, match.id
+
+
+def ranking_violation(expected: Match | None, places: Sequence[int], ranking: Sequence[Match], top: int) -> str | None:
+    """Describe what is wrong with a ranking for a subscription without a policy, or return None.
+
+    Parameters
+    ----------
+    expected
+        The subscription's match according to the oracle.
+    places
+        Its indices in the ranking.
+    ranking, top
+        The event's matches, and their limit; 0 means all.
+    """
+    if not places and expected is not None and 0 < top <= len(ranking) and rank_key(ranking[-1]) < rank_key(expected):
+        return None
+    if violation := _score_violation(expected, [ranking[place].score for place in places]):
+        return violation
+    for place in places:
+        if 0 < top <= place:
+            return f"a match at rank {place + 1}, beyond the top {top}"
+        if place and rank_key(ranking[place - 1]) >= rank_key(ranking[place]):
+            return f"a match at rank {place + 1} that belongs before the previous one"
+    return None
+
+
+def policy_violation(expected: Match | None, scores: Sequence[int], policy: AlertPolicy, event: Event) -> str | None:
+    """Like `ranking_violation`, given the scores of a subscription's matches that reached its policy.
+
+    Top-k does not apply. A match is withheld if the event lacks an attribute that the policy requires.
+    """
+    required = [*(policy.per if policy.on_change else ()), *([policy.distinct] if policy.distinct else ())]
+    return _score_violation(expected if all(name in event.attributes for name in required) else None, scores)
+
+
+def _score_violation(expected: Match | None, scores: Sequence[int]) -> str | None:
+    if expected is None:
+        return f"an invented match with score {as_score(scores[0])}" if scores else None
+    if not scores:
+        return f"a lost match with score {as_score(expected.score)}"
+    if len(scores) > 1:
+        return f"the same match {len(scores)} times"
+    if scores[0] != expected.score:
+        return f"a match with score {as_score(scores[0])} instead of {as_score(expected.score)}"
+    return None

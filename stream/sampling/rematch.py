@@ -1,0 +1,103 @@
+"""Matches a block of the events topic again as a worker does, to reproduce a difference that ratification found."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import pyarrow as pa
+from confluent_kafka import Message
+
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.reference.oracle import match_subscription
+from tocsin.index.search.reader import Snapshot
+from tocsin.index.segments.shards import shard_numbers
+from tocsin.index.tools.live import require_subscription
+from tocsin.index.tools.ratify import Address
+from tocsin.index.tools.verify import Difference, VerificationReport
+from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.stream.client.reader import headers_of
+from tocsin.stream.config.settings import Settings
+from tocsin.stream.sampling.recent_events import Sample, decode_records, read_offsets
+from tocsin.stream.startup.config_checks import event_decoding
+from tocsin.stream.workers.match_task import MatchTask
+from tocsin.stream.workers.matcher import decode_block, match_block
+from tocsin.stream.workers.ratifier import Answered
+from tocsin.stream.workers.record_headers import COLUMN_TYPE
+from tocsin.stream.workers.spool import SpoolPlan
+
+
+class Position(NamedTuple):
+    """An event's record, and the offsets that are matched together with it. They decide the engine's route."""
+
+    topic: str
+    partition: int
+    offset: int
+    block: range
+
+    def __str__(self) -> str:
+        return f"{self.topic}/{self.partition}/{self.offset}"
+
+
+def rematch(settings: Settings, snapshot: Snapshot, at: Position, id_: str | None) -> tuple[Sample, VerificationReport]:
+    """Compare an event's result with the oracle, for one id or for all subscriptions.
+
+    Raises
+    ------
+    TocsinError
+        The topic has no valid event there, the decoders disagree on its validity, or the id is unknown.
+    """
+    records = read_offsets(settings, at.topic, at.partition, at.block)
+    own = [row for row, record in enumerate(records) if record.offset() == at.offset]
+    if not own:
+        raise TocsinError(f"there is no record at {at}; check topics.events, and that retention has not deleted it")
+    decoding, unused = event_decoding(settings), SpoolPlan("", 0)
+    task = MatchTask("", snapshot.version, at.topic, decoding, settings.job.top, "match", False, unused)
+    sample, _ = decode_records(settings, [records[own[0]]])
+    batch, report = _to_batch(records), VerificationReport(complete=True)
+    for shard in _shards(snapshot, id_):
+        decoded = decode_block(task, shard, batch)
+        if own[0] not in decoded.rows:
+            reason = decoded.letters[own[0]].message if own[0] in decoded.letters else "it is a tombstone"
+            raise TocsinError(f"the job does not match the record at {at}: {reason}")
+        block = Answered(batch, decoded.rows, match_block(shard, decoded.block))
+        try:
+            result = block.event_result(task, decoded.rows.tolist().index(own[0]))
+        except ValidationError as error:
+            raise TocsinError(f"the job matches {at}, but the reference decoder rejects it: {error}") from error
+        ids = {id_.encode()} if id_ is not None else {one for live in shard.segments for one in live.segment.rows.ids}
+        addresses = [address for one in sorted(ids) for address in result.addresses_of(one)]
+        if id_ is not None and not addresses:
+            require_subscription(snapshot, id_)
+        for address in addresses:
+            _count(report, sample, address, result.compare(address))
+    return sample, report
+
+
+def _count(report: VerificationReport, sample: Sample, address: Address, difference: Difference | None) -> None:
+    if not address.is_deleted:
+        subscription = address.live.segment.rows.subscription(address.ordinal)
+        report.subscriptions += 1
+        report.matches += match_subscription(subscription, sample.events[0]) is not None
+    if difference is not None:
+        report.add(difference._replace(event=0))
+
+
+def _shards(snapshot: Snapshot, id_: str | None) -> list[Snapshot]:
+    """Return the shard of an id, or all shards. Workers cut each one's matches to the top k separately."""
+    count = snapshot.shards
+    numbers = range(count) if id_ is None else shard_numbers(ByteRows.of([id_.encode()]), count).tolist()
+    parts = ([live for live in snapshot.segments if live.entry.segment.shard == number] for number in numbers)
+    return [Snapshot(snapshot.version, segments, snapshot.absorbed, count) for segments in parts]
+
+
+def _to_batch(records: list[Message]) -> pa.RecordBatch:
+    return pa.record_batch(
+        {
+            "key": pa.array([record.key() for record in records], pa.binary()),
+            "value": pa.array([record.value() for record in records], pa.binary()),
+            "partition": pa.array([record.partition() for record in records], pa.int32()),
+            "offset": pa.array([record.offset() for record in records], pa.int64()),
+            "millis": pa.array([record.timestamp()[1] for record in records], pa.int64()),
+            "headers": pa.array([headers_of(record) for record in records], COLUMN_TYPE),
+        }
+    )

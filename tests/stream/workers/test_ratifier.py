@@ -1,0 +1,212 @@
+"""A worker's ratification finds injected faults, is silent otherwise, and never changes or fails a batch."""
+
+import io
+import json
+import tracemalloc
+
+import fastavro
+import msgspec
+import pytest
+
+from tests.stream.workers.test_record_headers import CLOUD, batch_of
+from tests.stream.workers.test_shard_tasks import index_entries, run_tasks
+from tests.support.stream.ratification import publish_miscompiled
+from tocsin.index.decoding.projection import Projection
+from tocsin.index.indexing.writer import IndexWriter
+from tocsin.index.search.reader import IndexReader
+from tocsin.index.tools import ratify
+from tocsin.schemas.alerts import AlertPolicy
+from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.records import Subscription
+from tocsin.stream.workers import matcher, ratifier, rows
+from tocsin.stream.workers.cpu_budget import CpuBudget
+from tocsin.stream.workers.decoding import Decoding
+from tocsin.stream.workers.match_task import MatchTask
+from tocsin.stream.workers.rows import Kind
+from tocsin.stream.workers.spool import SpoolPlan
+from tocsin.stream.workers.transaction_parts import rows_of
+
+FIRST = {f"s{n:02}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 4})"} for n in range(20)} | {
+    "key": {"filter": "`$key` starts with 'k1'"},
+    "header": {"filter": "`$headers.tenant` = 'a' or `$headers.ce_type` = 'sold'"},
+    "anywhere": {"filter": "* = 'a'"},
+    "early": {"filter": "a exists", "not_after": "2023-11-14T22:13:20.010Z"},
+    "late": {"filter": "a exists", "not_before": "2023-11-14T22:13:20.010Z", "priority": 2},
+    "cooldown": {"filter": "a = 1", "alert": {"per": ["host"], "cooldown": "1m"}},
+    "change": {"filter": "a = 1", "alert": {"per": ["host"], "on_change": True}},
+    "distinct": {"filter": "a = 1", "alert": {"count": 2, "within": "1m", "distinct": "host"}},
+}
+LATER = {"s00": None, "s01": {"filter": "a = 2"}, "s02": FIRST["cooldown"], "cooldown": FIRST["change"]}
+LIVE = len(FIRST) - 1
+
+BODIES = [{"a": [n % 7, n % 3], "host": "h" if n % 2 else None} for n in range(20)]
+OTHERS = [
+    (None, b"invalid", []),
+    (None, None, []),
+    (b"\xff", {"a": [0, 1, 2], "$top": 1, "$weights": {"a": {"2": 0.25}}, "$key": "k1"}, []),
+    (None, {"a": 1, "$top": 100, "b": "a"}, []),
+    (None, None, CLOUD),
+]
+SCHEMA = {
+    "type": "record",
+    "name": "E",
+    "fields": [{"name": "a", "type": {"type": "array", "items": "long"}}, {"name": "host", "type": ["null", "string"]}],
+}
+
+
+def keyed(values):
+    return [(b"k%d" % n, value, [("tenant", b"a")] * (n % 2)) for n, value in enumerate(values)]
+
+
+BATCH, EVENTS = batch_of(*OTHERS, *keyed(BODIES)), len(BODIES) + 3
+
+
+@pytest.fixture(autouse=True)
+def allowance(monkeypatch):
+    """Let every block be checked whole; a test can lower the seconds."""
+    seconds = [60.0]
+    monkeypatch.setattr(CpuBudget, "allowance", lambda self: seconds[0])
+    monkeypatch.setattr(matcher, "ratifier", lambda own=ratifier.Ratifier(): own)  # noqa: B008
+    return seconds
+
+
+def task_of(root, shards, *writes):
+    writer, version = IndexWriter(root, shards=shards), 0
+    for number, bodies in enumerate(writes, 1):
+        found = index_entries(root, [(id_.encode(), body) for id_, body in bodies.items()], shards)
+        segments = [part.segment for part in found if part.segment is not None]
+        version = writer.publish(segments, [id_ for part in found for id_ in part.removed], {0: number})
+    spool = SpoolPlan(str(root / "spool"), 1 << 24)
+    return MatchTask(str(root), version, "events", Decoding(), 0, "match", False, spool, shards=shards, ratify=True)
+
+
+@pytest.fixture(scope="module", params=[1, 2], ids=["unsharded", "sharded"])
+def task(request, tmp_path_factory):
+    return task_of(tmp_path_factory.mktemp("index"), request.param, FIRST, LATER)
+
+
+def run(task, batch=BATCH, **changes):
+    """Return the counts and findings, after checking that the records are those of a task without ratification."""
+    task = msgspec.structs.replace(task, **changes)
+    checked, plain = run_tasks(task, [batch]), run_tasks(msgspec.structs.replace(task, ratify=False), [batch])
+
+    def output(batches):
+        return [row for part in batches for row in rows_of(part) if row[0] not in (Kind.COUNTS, Kind.FINDING)]
+
+    assert output(checked) == output(plain)
+    assert rows.total_counts(plain).ratification_ns == 0
+    return rows.total_counts(checked), rows.all_findings(checked)
+
+
+@pytest.mark.parametrize("changes", [{}, {"top": 3}, {"matches_at_once": 20}], ids=str)
+def test_correct_results_have_no_difference(task, changes):
+    counts, findings = run(task, **changes)
+    assert findings == []
+    assert (counts.ratified_pairs, counts.ratification_differences) == (EVENTS * LIVE, 0)
+
+
+def test_correct_results_of_avro_events_have_no_difference(task):
+    def encode(body):
+        fastavro.schemaless_writer(value := io.BytesIO(), SCHEMA, body)
+        return value.getvalue()
+
+    counts, findings = run(task, batch_of(*keyed(map(encode, BODIES))), decoding=Decoding("avro", json.dumps(SCHEMA)))
+    assert (counts.ratified_pairs, findings) == (len(BODIES) * LIVE, [])
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+@pytest.mark.parametrize("alert", [None, AlertPolicy(cooldown=1)], ids=["plain", "policy"])
+@pytest.mark.parametrize(
+    ("compiled_as", "offset", "text"),
+    [
+        ("n = 7", 1, "a lost match with score 1.0"),
+        ("n in (1, 2)", 2, "an invented match with score 1.0"),
+        ("n = 1^2", 1, "a match with score 2.0 instead of 1.0"),
+    ],
+)
+def test_a_fault_of_the_engine_is_found(tmp_path, shards, alert, compiled_as, offset, text):
+    task = task_of(tmp_path, shards, {"good": {"filter": "n > 0"}})
+    version = publish_miscompiled(
+        tmp_path, Subscription("bad", parse_filter("n = 1"), alert=alert), compiled_as, shards
+    )
+    counts, findings = run(task, batch_of(*keyed([b"invalid", {"n": 1}, {"n": 2}])), version=version)
+    assert counts.ratification_differences == 1
+    assert findings == [rows.Finding("events", 0, offset, (0, 2), version, "bad", text)]
+
+
+def test_a_fault_of_the_scanner_is_found(task, monkeypatch):
+    monkeypatch.setattr(matcher, "projection_of", lambda snapshot: Projection.union([]))
+    counts, findings = run(task)
+    assert counts.ratification_differences > len(findings) == ratifier.MAX_FINDINGS * task.shards
+
+
+def test_a_match_of_a_deleted_subscription_is_found(tmp_path, monkeypatch):
+    task = task_of(tmp_path, 1, {"gone": {"filter": "n = 1"}, "kept": {"filter": "n = 2"}}, {"gone": None})
+    opened = IndexReader._live
+
+    def ignoring_deletions(*arguments):
+        live = opened(*arguments)
+        match = live.matcher.match
+        monkeypatch.setattr(live.matcher, "match", lambda block, dead, *more: match(block, None, *more))
+        return live
+
+    monkeypatch.setattr(IndexReader, "_live", ignoring_deletions)
+    _, findings = run(task, batch_of(*keyed([{"n": 1}])))
+    assert [(finding.id, finding.text) for finding in findings] == [("gone", "an invented match with score 1.0")]
+
+
+def test_the_rotation_reaches_every_subscription(tmp_path, monkeypatch):
+    monkeypatch.setattr(ratifier, "OTHERS_PER_EVENT", 4)
+    task = task_of(tmp_path, 1, {f"s{n}": {"filter": "n = 0"} for n in range(39)})
+    version = publish_miscompiled(tmp_path, Subscription("bad", parse_filter("n = 1")), "n = 0")
+    counts, _ = run(task, batch_of(*keyed([{"n": 1}] * 10)), version=version)
+    assert (counts.ratified_pairs, counts.ratification_differences) == (40, 1)
+
+
+@pytest.mark.parametrize(
+    ("error", "errors"),
+    [
+        (MemoryError(), 1),
+        (ValidationError("registry.unavailable", "down"), 1),
+        (ValidationError("event.json", "no"), 0),
+    ],
+)
+def test_an_error_of_the_reference_decoder_is_reported_beside_the_results(task, monkeypatch, error, errors):
+    def fail(*arguments):
+        raise error
+
+    monkeypatch.setattr(ratifier, "decode_record", fail)
+    counts, findings = run(task, batch_of(*keyed(BODIES[:1])))
+    assert counts.ratification_errors == errors * task.shards
+    assert counts.ratification_differences == (1 - errors) * task.shards
+    assert {(finding.id, finding.is_error) for finding in findings} == {(None, bool(errors))}
+
+
+def test_a_comparison_that_would_take_minutes_is_abandoned(tmp_path, allowance):
+    task = task_of(tmp_path, 1, {"long": {"filter": f"n in ({', '.join(map(str, range(20_000)))})"}})
+    allowance[0] = 0.01
+    counts, findings = run(task, batch_of(*keyed([{"n": list(range(-20_000, 0))}])))
+    assert (counts.ratification_timeouts, counts.ratified_pairs, findings) == (1, 0, [])
+
+
+def test_memory_does_not_grow_with_the_events_of_a_block(tmp_path, monkeypatch):
+    task, peaks, check = task_of(tmp_path, 1, {"s": {"filter": "n = 1"}}), [], ratifier.Ratifier.check
+
+    def traced(*arguments):
+        tracemalloc.start()
+        check(*arguments)
+        peaks.append(tracemalloc.get_traced_memory()[1])
+        tracemalloc.stop()
+
+    monkeypatch.setattr(ratifier.Ratifier, "check", traced)
+    counts, _ = run(task, batch_of(*keyed([{"n": 1, "text": "x" * 100_000}] * 100)))
+    assert counts.ratified_pairs == 100
+    assert max(peaks) < 1_000_000
+
+
+def test_nothing_is_read_without_credit(task, allowance, monkeypatch):
+    allowance[0] = 0.0
+    monkeypatch.delattr(ratify.EventResult, "compare")
+    counts, findings = run(task)
+    assert (counts.ratified_pairs, counts.ratification_ns, findings) == (0, 0, [])
