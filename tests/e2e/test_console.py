@@ -283,6 +283,16 @@ def test_the_dead_letter_tile_counts_the_list_and_not_the_rejections_since_the_s
             expect(page.locator("#letters li")).to_have_count(listed)
 
 
+def test_the_pairs_and_differences_of_ratification_are_shown(page, api):
+    page.goto(api.url)
+    expect(page.locator("#ratification")).to_have_text(re.compile(r"^[\d,]+ / 0$"))
+    status = api("GET", "/status").body
+    status["rates"] |= {"ratified_pairs": 1234, "ratification_differences": 2}
+    page.route("**/status", lambda route: route.fulfill(json=status))
+    expect(page.locator("#ratification")).to_have_text("1,234 / 2")
+    expect(page.locator("#trouble")).to_contain_text("differ from direct evaluation")
+
+
 def test_a_running_job_is_not_shown_as_matching_while_the_brokers_are_unreachable(page, live):
     settings = live[0].settings
     with socket.socket() as no_broker:

@@ -87,7 +87,7 @@ def test_an_earlier_event_after_a_later_one_of_its_partition_is_late() -> None:
 
 
 def test_a_resumed_report_keeps_its_results(tmp_path: Path) -> None:
-    report = Report(seconds=7.0, events=2, changes=2)
+    report = Report(seconds=7.0, events=2, changes=2, ratified=5)
     with report.timed("driver killed"):
         report.verdicts["driver killed"] = _history().judge({})
     report.note_ended("driver killed", "tocsin: the disk is full")
@@ -99,3 +99,9 @@ def test_a_resumed_report_keeps_its_results(tmp_path: Path) -> None:
     again.runs = report.runs
     assert again == report
     assert not again.good
+
+
+def test_a_run_fails_unless_the_job_has_ratified_results_without_a_difference() -> None:
+    assert Report(ratified=1).good
+    assert not Report().good
+    assert not Report(ratified=1, unratified=["a lost match"]).good

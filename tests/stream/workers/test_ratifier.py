@@ -116,7 +116,7 @@ def test_correct_results_of_avro_events_have_no_difference(task):
 
 
 @pytest.mark.parametrize("shards", [1, 2])
-@pytest.mark.parametrize("alert", [None, AlertPolicy(cooldown=1)], ids=["plain", "policy"])
+@pytest.mark.parametrize("alert", [None, AlertPolicy(cooldown=60_000_000)], ids=["plain", "policy"])
 @pytest.mark.parametrize(
     ("compiled_as", "offset", "text"),
     [

@@ -49,5 +49,5 @@ def publish_miscompiled(index, subscription, compiled_as, shards=1):
             return super().build([other], statistics)
 
     (shard,) = shard_numbers(ByteRows.of([subscription.id.encode()]), shards).tolist()
-    segment = msgspec.structs.replace(write_segment(index, Miscompiling(), [subscription]), shard=shard)
+    segment = write_segment(index, Miscompiling(), [subscription], shard)
     return IndexWriter(index, shards=shards).publish([segment], [], {})
