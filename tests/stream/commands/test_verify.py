@@ -19,6 +19,7 @@ from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Event, Subscription
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.sampling import recent_events as sample
+from tocsin.stream.workers import reference_decoding
 from tocsin.stream.workers.decoding import Decoding
 
 
@@ -100,7 +101,7 @@ def test_events_are_decoded_with_the_registry_settings_of_the_job(monkeypatch: p
     monkeypatch.setenv("TOCSIN_REGISTRY_USER", "me:secret")
     monkeypatch.setattr(sample, "connect", lambda settings: {settings.topics.events})
     monkeypatch.setattr(sample, "_retained", lambda settings: {})
-    monkeypatch.setattr(sample, "event_decoder", decoder)
+    monkeypatch.setattr(reference_decoding, "event_decoder", decoder)
     overrides = [
         "events.format=avro_registry",
         "registry.url=http://localhost:8081",

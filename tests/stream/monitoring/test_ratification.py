@@ -1,10 +1,10 @@
 """The log lines and metrics of ratification."""
 
-import subprocess
 from urllib.parse import unquote
 
 import pytest
 
+from tests.support.stream.ratification import logged_command
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.ratification import LINES_PER_MINUTE, FindingLog
@@ -22,10 +22,7 @@ def lines_of(ids, *overrides):
 def test_a_shell_passes_any_id_to_the_command(id_):
     (line,) = lines_of([id_], "job.index_dir=/an index's folder", "job.top=3", "registry.url=http://me:secret@host")
     assert line.isprintable()
-    shell = subprocess.run(
-        ["sh", "-c", f"printf '%s\\n' {line.rpartition('of: ')[2]}"], capture_output=True, check=True
-    )
-    assert list(map(unquote, shell.stdout.decode().splitlines())) == [
+    assert list(map(unquote, logged_command(line))) == [
         *("tocsin", "verify", "--event=events/1/7", "--block=5-9", f"--id={id_}", "--at-version=3"),
         *("--index=/an index's folder", "--set=job.top=3"),
     ]

@@ -1,11 +1,13 @@
 """What a job's ratification has reported, and an engine with a fault for it to find."""
 
 import json
+import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
+from tests.support.stream.console import run_command
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.indexing.writer import IndexWriter
@@ -38,6 +40,17 @@ def ratification_of(job):
 
 def _text(file):
     return file.read_text(encoding="utf-8", errors="replace") if file.exists() else ""
+
+
+def logged_command(line):
+    """Return the command at the end of a log line, as a shell splits it."""
+    script = f"printf '%s\\n' {line.rpartition('output of: ')[2]}"
+    return subprocess.run(["sh", "-c", script], capture_output=True, check=True).stdout.decode().splitlines()
+
+
+def run_logged(line, *more):
+    """Run that command with further options."""
+    return run_command(*logged_command(line)[1:], *more)
 
 
 def publish_miscompiled(index, subscription, compiled_as, shards=1):
