@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from confluent_kafka import Message
 
 from tests.conftest import BrokerAddress
 from tests.support.stream.command_line import CommandLine
@@ -99,8 +100,6 @@ def test_events_are_decoded_with_the_registry_settings_of_the_job(monkeypatch: p
         return lambda value, time: Event({})
 
     monkeypatch.setenv("TOCSIN_REGISTRY_USER", "me:secret")
-    monkeypatch.setattr(sample, "connect", lambda settings: {settings.topics.events})
-    monkeypatch.setattr(sample, "_retained", lambda settings: {})
     monkeypatch.setattr(reference_decoding, "event_decoder", decoder)
     overrides = [
         "events.format=avro_registry",
@@ -108,7 +107,7 @@ def test_events_are_decoded_with_the_registry_settings_of_the_job(monkeypatch: p
         "registry.basic.auth.user.info=${env:TOCSIN_REGISTRY_USER}",
         "job.registry_failure=dead-letter",
     ]
-    sample.sample_of_topic(load_settings(None, overrides, {}), 5)
+    sample.decode_records(load_settings(None, overrides, {}), [Message(topic="events", value=b"")])
     (decoding,) = used
     assert dict(decoding.registry) == {"url": "http://localhost:8081", "basic.auth.user.info": "me:secret"}
     assert (decoding.format, decoding.registry_failure) == ("avro_registry", "dead-letter")
