@@ -286,7 +286,7 @@ def test_the_dead_letter_tile_counts_the_list_and_not_the_rejections_since_the_s
 def test_the_pairs_and_differences_of_ratification_are_shown(page, api):
     page.goto(api.url)
     expect(page.locator("#ratification")).to_have_text(re.compile(r"^[\d,]+ / 0$"))
-    status = api("GET", "/status").body
+    status = api("GET", "/api/status").body
     status["rates"] |= {"ratified_pairs": 1234, "ratification_differences": 2}
     page.route("**/status", lambda route: route.fulfill(json=status))
     expect(page.locator("#ratification")).to_have_text("1,234 / 2")
