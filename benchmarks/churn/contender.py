@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import sys
 import time
 from collections.abc import Callable
@@ -58,10 +59,16 @@ def time_update(workload: Workload) -> float:
     """Return the mean CPU time to replace one subscription and match one event, merges included."""
     time_load(workload)
     updates = [workload.draw(range(number, number + 1)) for number in range(min(UPDATES, workload.count))]
-    started = time.process_time()
+    started = _cpu_seconds()
     for event, update in enumerate(updates):
         workload.load(update, event)
-    return (time.process_time() - started) / len(updates)
+    return (_cpu_seconds() - started) / len(updates)
+
+
+def _cpu_seconds() -> float:
+    """Return the CPU time of this process and of its ended children, such as merges."""
+    times = os.times()
+    return time.process_time() + times.children_user + times.children_system
 
 
 def time_slowest_step(workload: Workload) -> float:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Self
 
@@ -16,6 +16,7 @@ from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput, SubscriptionInput
 from tocsin.index.api.event_decoder import EventDecoder
+from tocsin.index.api.listing import Selection
 from tocsin.index.api.memory_index import MemoryIndex, Rejection
 from tocsin.index.api.oracle_search import Outcome, match_with_oracle
 from tocsin.index.api.packing import pack, unpack
@@ -217,12 +218,39 @@ class Matcher:
             record = self._find(id)
             return None if record is None else conversion.from_subscription_record(record)
 
+    def subscriptions(
+        self,
+        *,
+        after: str | None = None,
+        limit: int | None = 100,
+        labels: Mapping[str, str] | None = None,
+        prefix: str = "",
+    ) -> list[Subscription]:
+        """Return a page of the subscriptions, in the order of their ids.
+
+        Parameters
+        ----------
+        after
+            The last id of the previous page.
+        limit
+            The size of the page; None returns all subscriptions.
+        labels, prefix
+            Return only subscriptions that have all of these labels, and whose id starts with this text.
+        """
+        selection = Selection.of(conversion.to_utf8(conversion.check_id_type(after or "")), limit, labels, prefix)
+        with delay_fork():
+            with self._lock:
+                if self._index.poll_kernels():
+                    self._snapshot(())  # a long tail would otherwise be scanned by every call
+                page = self._index.select(selection)
+            return list(map(conversion.from_subscription_record, page))
+
     def __contains__(self, id: object) -> bool:
         return isinstance(id, str) and self._find(id) is not None
 
     def __len__(self) -> int:
         with delay_fork(), self._lock:
-            return self._snapshot().stats.subscriptions if self._index.poll_kernels() else self._index.count()
+            return self._snapshot(()).stats.subscriptions if self._index.poll_kernels() else self._index.count()
 
     def match(self, event: EventInput, *, top: int | None = None, time: datetime | None = None) -> list[Match]:
         """Return the subscriptions that an event satisfies, by descending score and then ascending id.
@@ -251,7 +279,7 @@ class Matcher:
                 raise errors[0]
             return matches
         with delay_fork():
-            snapshot, decoder = self._current()
+            snapshot, decoder = self._current((text,))
             return match_event(snapshot, decoder.decode_one(text, microseconds, limit))
 
     def match_many(
@@ -281,7 +309,7 @@ class Matcher:
         outcome = self._match_while_compiling(texts, microseconds, limit)
         with delay_fork():
             times, stops = np.full(len(texts), microseconds), on_error is None
-            matches, rejected = outcome or match_texts(*self._current(), texts, times, limit, stops)
+            matches, rejected = outcome or match_texts(*self._current(texts), texts, times, limit, stops)
         report_errors(rejected | errors, on_error)
         return matches
 
@@ -317,7 +345,7 @@ class Matcher:
             raise TocsinError(f"there are {len(texts):,} events and {len(micros):,} times; give one time per event")
         await_kernels(self._index.engine.name)
         with delay_fork(), self._lock:
-            decoder = self._decoder_for(snapshot := self._snapshot())
+            decoder = self._decoder_for(snapshot := self._snapshot(texts))
             results, rejected = self._alerts.notify(snapshot, decoder, texts, micros, limit, stops=on_error is None)
         report_errors(rejected | errors, on_error)
         return results
@@ -330,7 +358,7 @@ class Matcher:
         clock = conversion.to_microseconds(time)
         await_kernels(self._index.engine.name)
         with delay_fork(), self._lock:
-            self._alerts.follow(self._snapshot())
+            self._alerts.follow(self._snapshot(()))
             return self._alerts.advance(clock)
 
     def explain(self, id: str, event: EventInput, *, time: datetime | None = None) -> Explanation:
@@ -360,10 +388,10 @@ class Matcher:
             await_kernels(self._index.engine.name)  # without the lock, so that small calls and forks go ahead
         return outcome
 
-    def _current(self) -> tuple[Snapshot, EventDecoder]:
+    def _current(self, texts: Sequence[bytes]) -> tuple[Snapshot, EventDecoder]:
         """Return the subscriptions as of now and their decoder. Both can be used without the lock."""
         with self._lock:
-            snapshot = self._snapshot()
+            snapshot = self._snapshot(texts)
             return snapshot, self._decoder_for(snapshot)
 
     def _validate(self, given: SubscriptionInput) -> records.Subscription:
@@ -382,9 +410,11 @@ class Matcher:
             self._decoder = EventDecoder(projection, self._limits)
         return self._decoder
 
-    def _snapshot(self) -> Snapshot:
+    def _snapshot(self, texts: Sequence[bytes] | None = None) -> Snapshot:
+        """Apply the changes in the cheapest way for matching these events; without any given, index all of them."""
         self._check_analyser()
-        snapshot, failures = self._index.snapshot(), self._index.failures
+        snapshot = self._index.snapshot() if texts is None else self._index.snapshot_for(texts)
+        failures = self._index.failures
         self._alerts.reset_replaced(
             s for failure in failures if isinstance(failure, Rejection) for s in failure.versions
         )

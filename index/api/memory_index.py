@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-import numpy as np
-
+from tocsin.index.api.listing import Selection, list_subscriptions
+from tocsin.index.api.memory_segments import build_segments, decode_live, delete_ids, open_segments
+from tocsin.index.api.merge_scheduler import MergeScheduler
+from tocsin.index.api.tail import DirectEvaluation
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine, SelectiveEngine
-from tocsin.index.indexing import merge_policy
-from tocsin.index.indexing.compaction import stats_of
-from tocsin.index.indexing.merge_policy import MERGED_LIMIT
 from tocsin.index.jit.compilation import await_kernels, poll_kernels
 from tocsin.index.search.deferred import DeferredMatcher
 from tocsin.index.search.reader import LiveSegment, Snapshot
-from tocsin.index.search.split import open_matcher
-from tocsin.index.segments.building import IN_EFFECT, BuildOptions, BuildRejection, find_build_error
-from tocsin.index.segments.deletions import NO_DELETIONS, union_ordinals
-from tocsin.index.segments.manifest import SegmentEntry
-from tocsin.index.segments.segment import Segment, split_by_policy
+from tocsin.index.segments.building import BuildOptions, BuildRejection, find_build_error
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
 
@@ -39,8 +34,9 @@ class Rejection(NamedTuple):
 class MemoryIndex:
     """A mutable index with the job's segments and merge policy. It is not thread-safe.
 
-    Changes collect in the tail. The next `snapshot` turns them into one new segment and deleted ordinals of older
-    segments, as a micro-batch of the job does, and then runs the merges that are due.
+    Changes collect in the tail. `snapshot` turns them into one new segment and deleted ordinals of older segments, as a
+    micro-batch of the job does. `snapshot_for` may leave a short tail to be evaluated directly instead. Its versions
+    are then in effect, so a failing build no longer rejects them.
 
     Attributes
     ----------
@@ -56,11 +52,14 @@ class MemoryIndex:
         self._replaced: dict[str, list[Subscription | None]] = {}  # the tail's earlier versions, in case of a rejection
         self._replaced_count = 0
         self._matched: dict[int, Subscription] = {}  # by identity: the tail's versions that are in effect already
+        self._direct = DirectEvaluation()
+        self._with_tail: Snapshot | None = None  # the segments and the directly evaluated tail, until the next change
+        self._merges = MergeScheduler(engine)
         self.failures = deque[Rejection | str]()
         self._has_kernels, self._is_deferred = False, True
 
     def poll_kernels(self) -> bool:
-        """Return whether `snapshot` can do without waiting for the compiler. Only `snapshot` calls any kernel."""
+        """Return whether `snapshot` can do without waiting for the compiler. Only a snapshot needs kernels."""
         if not self._has_kernels and poll_kernels(self.engine.name):
             self._has_kernels = True
         return self._has_kernels
@@ -98,12 +97,14 @@ class MemoryIndex:
         for id_ in latest.keys() & self._tail.keys():
             self._replaced.setdefault(id_, []).append(self._tail[id_])
             self._replaced_count += 1
+        self._with_tail = None
         self._tail.update(latest)
 
     def remove(self, id_: str) -> bool:
         """Remove a subscription and return whether it existed."""
         if self.get(id_) is None:
             return False
+        self._with_tail = None
         self._tail[id_] = None
         return True
 
@@ -111,23 +112,71 @@ class MemoryIndex:
         """Return the subscription with this id, or None."""
         return self._tail[id_] if id_ in self._tail else self._snapshot.get(id_)
 
+    def select(self, selection: Selection) -> list[Subscription]:
+        """Return the selected subscriptions in the order of their ids, without applying the tail."""
+        return list_subscriptions(self._snapshot, self._tail, selection)
+
     def snapshot(self) -> Snapshot:
-        """Apply the tail and return the current segments. If this is interrupted, the index is unchanged."""
+        """Index the tail and return the current segments. If this is interrupted, the index is unchanged."""
         if self._is_deferred:
-            await_kernels(self.engine.name)
-            old = self._snapshot
-            if any(isinstance(live.matcher, DeferredMatcher) for live in old.segments):
-                self._snapshot = Snapshot(old.version, list(map(_open, old.segments)), old.absorbed, old.shards)
-            self._is_deferred = False
-        if self._tail:
+            self._open_segments()
+        if self._tail or (self._merges.running and self._merges.has_finished()):
             failures: list[Rejection | str] = []
             tail, added = self._build_tail(failures)
-            changed = ByteRows.of([id_.encode() for id_ in tail])
-            segments = self._merge([*(_delete(live, changed) for live in self._snapshot.segments), *added], failures)
-            self._snapshot = Snapshot(self._snapshot.version + 1, segments, {})
+            self._snapshot, self._with_tail = self._successor(tail, added, failures), None
             self._tail, self._replaced, self._matched, self._replaced_count = {}, {}, {}, 0
+            self._direct = DirectEvaluation()
             self.failures += failures
         return self._snapshot
+
+    def snapshot_for(self, texts: Sequence[bytes]) -> Snapshot:
+        """Return the cheapest snapshot for matching these events. It may have segments that cannot be saved.
+
+        The first subscriptions are always indexed, so that a matcher which is loaded once never uses the oracle.
+        """
+        if not self._tail or not self._snapshot.segments:
+            return self.snapshot()
+        size = len(self._tail) if self._with_tail else sum(new is not None for new in self._tail.values())
+        if not self._direct.is_cheaper(size, texts):
+            return self.snapshot()
+        if self._with_tail is None or self._merges.has_finished():
+            return self._put_tail_into_effect()
+        return self._with_tail
+
+    def await_merges(self) -> None:
+        """Index the tail, and wait until no merge is running or due."""
+        self.snapshot()
+        while self._merges.running:
+            self._merges.running[0].wait()
+            self.snapshot()
+
+    def _open_segments(self) -> None:
+        await_kernels(self.engine.name)
+        old = self._snapshot
+        if any(isinstance(live.matcher, DeferredMatcher) for live in old.segments):
+            self._snapshot = Snapshot(old.version, list(map(_open, old.segments)), old.absorbed, old.shards)
+        self._is_deferred = False
+
+    def _put_tail_into_effect(self) -> Snapshot:
+        """Delete the tail's ids from the segments, and return those together with the directly evaluated tail."""
+        if self._is_deferred:
+            self._open_segments()
+        failures: list[Rejection | str] = []
+        tail = {id_: new for id_, new in self._tail.items() if new is not None}
+        direct = self._direct.segments(self.engine, tail.values())
+        indexed = self._successor(self._tail, [], failures)
+        with_tail = Snapshot(indexed.version, [*indexed.segments, *direct], {}) if tail else indexed
+        self._matched = {id(new): new for new in tail.values()}
+        self._snapshot, self._with_tail = indexed, with_tail
+        self._tail, self._replaced, self._replaced_count = {**tail}, {}, 0
+        self.failures += failures
+        return with_tail
+
+    def _successor(self, changed: Iterable[str], added: list[LiveSegment], failures: list[Rejection | str]) -> Snapshot:
+        """Return the next version: without the changed ids in older segments, with new ones, and after merges."""
+        ids = ByteRows.of([id_.encode() for id_ in changed])
+        segments = [*(delete_ids(live, ids) for live in self._snapshot.segments), *added]
+        return Snapshot(self._snapshot.version + 1, self._merges.advance(segments, failures.append), {})
 
     def _build_tail(self, failures: list[Rejection | str]) -> tuple[dict[str, Subscription | None], list[LiveSegment]]:
         """Return the tail without its rejected versions, and its segments."""
@@ -138,7 +187,8 @@ class MemoryIndex:
         earlier: dict[str, list[Subscription | None]] = {}
         while True:  # each rejection removes a version
             try:
-                return tail, list(self._build([s for s in tail.values() if s is not None], options))
+                segments = build_segments(self.engine, [s for s in tail.values() if s is not None], options)
+                return tail, open_segments(self.engine, segments)
             except BuildRejection as rejection:
                 for id_, error in rejection.errors.items():
                     versions = earlier.setdefault(id_, list(self._replaced.get(id_, ())))
@@ -157,39 +207,11 @@ class MemoryIndex:
             rejected.append(version)
         return [version for version in rejected if version is not None]
 
-    def _build(self, subscriptions: list[Subscription], options: BuildOptions) -> Iterator[LiveSegment]:
-        for group in split_by_policy(subscriptions):
-            for start in range(0, len(group), MERGED_LIMIT):
-                segment = Segment.build(self.engine, group[start : start + MERGED_LIMIT], options)
-                yield LiveSegment(SegmentEntry(segment.info), segment, open_matcher(self.engine, segment), NO_DELETIONS)
-
-    def _merge(self, segments: list[LiveSegment], failures: list[Rejection | str]) -> list[LiveSegment]:
-        """Run merges until the policy asks for no more."""
-        by_name = {live.segment.info.name: live for live in segments}
-        while plans := merge_policy.plan([replace(s, shard=0) for s in stats_of(s.entry for s in by_name.values())]):
-            for plan in plans:
-                inputs = [by_name.pop(name) for name in plan.inputs]
-                kept = [s for live in inputs for s in live_subscriptions(live)]
-                suspects = {id_ for live in inputs for id_ in live.segment.direct(live.dead)}
-                options = replace(IN_EFFECT, suspects=suspects, warn=failures.append)
-                by_name |= {live.segment.info.name: live for live in self._build(kept, options)}
-        return list(by_name.values())
-
 
 def live_subscriptions(live: LiveSegment) -> list[Subscription]:
     """Return the subscriptions of a segment that are not deleted."""
-    ordinals = np.delete(np.arange(live.entry.segment.count), live.dead)
-    return live.segment.rows.take(ordinals).subscriptions() if len(ordinals) else []
+    return decode_live(live.segment, live.dead)
 
 
 def _open(live: LiveSegment) -> LiveSegment:
     return replace(live, matcher=live.matcher.opened) if isinstance(live.matcher, DeferredMatcher) else live
-
-
-def _delete(live: LiveSegment, ids: ByteRows) -> LiveSegment:
-    """Return the segment with those of the ids that it contains marked as deleted."""
-    ordinals = live.segment.rows.ids.find(ids)
-    deleted = union_ordinals(live.dead, ordinals[ordinals >= 0])
-    if deleted is live.dead:
-        return live
-    return replace(live, entry=SegmentEntry(live.entry.segment, None, len(deleted)), dead=deleted)

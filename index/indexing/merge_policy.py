@@ -70,7 +70,7 @@ class MergePlan:
     inputs: tuple[str, ...]
 
 
-def plan(sizes: Sequence[SegmentStat]) -> list[MergePlan]:
+def plan(sizes: Sequence[SegmentStat], level_zero: int = LEVEL_ZERO) -> list[MergePlan]:
     """Return the merges that are due, cheapest first. Their inputs are disjoint.
 
     Fully deleted segments get a plan of their own, because dropping them needs no rewriting.
@@ -79,7 +79,7 @@ def plan(sizes: Sequence[SegmentStat]) -> list[MergePlan]:
     plans = [empty] if empty else []
     levels: dict[tuple[int, tuple[int, bool]], list[SegmentStat]] = {}
     for stat in sorted((s for s in sizes if s.alive > 0), key=lambda s: s.alive):
-        levels.setdefault((_level(stat.alive), stat.group), []).append(stat)
+        levels.setdefault((_level(stat.alive, level_zero), stat.group), []).append(stat)
     for _, members in sorted(levels.items()):
         plans += _merges(members)
     return [MergePlan(tuple(stat.name for stat in stats)) for stats in plans]
@@ -102,9 +102,9 @@ def plan_forced_merge(sizes: Sequence[SegmentStat], rewrite: bool = False) -> li
     return [MergePlan(tuple(stat.name for stat in batch)) for batch in wanted]
 
 
-def _level(alive: int) -> int:
-    """Return 0 below `LEVEL_ZERO`, and one more for each factor of `FACTOR` above it."""
-    level, bound = 0, LEVEL_ZERO
+def _level(alive: int, level_zero: int) -> int:
+    """Return 0 below ``level_zero``, and one more for each factor of `FACTOR` above it."""
+    level, bound = 0, level_zero
     while alive >= bound:
         level, bound = level + 1, bound * FACTOR
     return level

@@ -159,13 +159,21 @@ class Compilation:
             self.log = self.log or self._file("log")
             with self.log.open("ab") as log:
                 self._child = subprocess.Popen(
-                    [_interpreter(), "-P", "-m", "tocsin.index.jit.compile_process", WARM_UP, self.engine, progress],
+                    [
+                        find_interpreter(),
+                        "-P",
+                        "-m",
+                        "tocsin.index.jit.compile_process",
+                        WARM_UP,
+                        self.engine,
+                        progress,
+                    ],
                     bufsize=0,
                     stdin=subprocess.PIPE,
                     stdout=log,  # not ours: the reader of a pipe would wait for the child
                     stderr=log,
                     pass_fds=[lock.fileno()],
-                    env=_environment(),
+                    env=child_environment(),
                     cwd="/",
                 )
 
@@ -225,7 +233,7 @@ def _warn_once(message: str) -> None:
     logging.getLogger("tocsin").warning(message)
 
 
-def _interpreter() -> str:
+def find_interpreter() -> str:
     """Return the path of Python. In a program that embeds it, such as uWSGI, `sys.executable` is that program."""
     installed = Path(sys.exec_prefix, "bin", f"python{sys.version_info.major}.{sys.version_info.minor}")
     for path in () if getattr(sys, "frozen", False) else (Path(sys.executable or ""), installed):
@@ -234,7 +242,7 @@ def _interpreter() -> str:
     raise FileNotFoundError(f"no Python interpreter was found (sys.executable is {sys.executable!r})")
 
 
-def _environment() -> dict[str, str]:
+def child_environment() -> dict[str, str]:
     """Return the variables with which the child imports the same modules and uses the same cache."""
     variables = {
         "PYTHONPATH": os.pathsep.join(str(Path(path).absolute()) for path in sys.path),

@@ -150,8 +150,23 @@ class Segment:
     def build(cls, engine: Engine, subscriptions: Iterable[Subscription], options: BuildOptions = NEW) -> Segment:
         """Build a segment in memory. The arguments and errors are those of `write_segment`."""
         ordered = sorted(subscriptions, key=lambda s: s.id)
-        notes, arrays = _build_content(engine, ordered, StoredSubscriptions.of(ordered), None, 0, options)
+        return cls.of_content(*_build_content(engine, ordered, StoredSubscriptions.of(ordered), None, 0, options))
+
+    @classmethod
+    def without_index(cls, engine: Engine, subscriptions: Sequence[Subscription]) -> Segment:
+        """Return a segment in memory that has only the stored fields of subscriptions, which are sorted by id."""
+        notes = {"engine": engine.name, WORD_RULES: str(REVISION)}
+        return cls.of_content(notes, to_arrays(StoredSubscriptions.of(subscriptions)))
+
+    @classmethod
+    def of_content(cls, notes: dict[str, str], arrays: dict[str, npt.NDArray[Any]]) -> Segment:
+        """Return a segment in memory, under a new name."""
         return cls._from_file(files.unique_name(), pack_arrays(KIND, notes, arrays))
+
+    def content(self, with_index: bool = True) -> tuple[dict[str, str], dict[str, npt.NDArray[Any]]]:
+        """Return the arguments of `of_content`, without copying any array."""
+        arrays = self.file.arrays.items()
+        return dict(self.file.notes), {name: a for name, a in arrays if with_index or not name.startswith("engine/")}
 
     @classmethod
     def _from_file(cls, name: str, file: ArrayFile) -> Segment:

@@ -8,12 +8,15 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 
 import msgspec
+from confluent_kafka import Message
 
+from tocsin.index.api.listing import Selection
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Subscription
 from tocsin.stream.client.connection import Connection
+from tocsin.stream.client.label_index import LabelIndex
 from tocsin.stream.client.reader import explained_errors, read_topic
 from tocsin.stream.client.sharing import SharedCall
 from tocsin.stream.common import deadline
@@ -31,11 +34,7 @@ RELOAD_SECONDS = 12 * 3600.0
 """A copy that has not been refreshed for this long is discarded, because tombstones may have expired meanwhile."""
 
 
-class _Labelled(msgspec.Struct):
-    labels: dict[str, str] = {}
-
-
-_labels_decoder = msgspec.json.Decoder(_Labelled)
+_SEARCH = "the search of the subscriptions"
 
 
 class Catalog:
@@ -48,6 +47,7 @@ class Catalog:
         self._lock = threading.Lock()  # guards the store, and is never held while waiting for the brokers
         self._refresh = SharedCall(self._update, f"the brokers, or for {self._topic} to be read")
         self._store = StateStore(None)
+        self._labels: LabelIndex | None = None  # created by the first listing by label
         self._refreshed_at = 0.0
 
     def get(self, key: bytes) -> Subscription | None:
@@ -57,24 +57,19 @@ class Catalog:
             entry = self._store.get([key]).get(key, Entry())
         return self._decode(key, entry) if entry.is_live else None
 
-    def page(self, after: bytes, limit: int | None, labels: Mapping[str, str]) -> list[Subscription]:
-        """Return the first subscriptions with a higher id than ``after`` that have all these labels."""
-        found = (self._decode(key, entry) for key, entry in self._entries(after) if _may_have(entry, labels))
-        return list(islice((one for one in found if labels.items() <= one.labels.items()), limit))
+    def page(self, after: bytes, limit: int | None, labels: Mapping[str, str], prefix: str = "") -> list[Subscription]:
+        """Return the first subscriptions with a higher id than ``after`` that have all these labels and the prefix."""
+        selection = Selection.of(after, limit, labels, prefix)
+        self._refresh()
+        found = (self._decode(key, entry) for key, entry in self._candidates(selection) if entry.is_live)
+        return list(islice(filter(selection.includes, found), limit))
 
     def entries(self) -> Iterator[tuple[bytes, Entry]]:
         """Yield every id's entry, as of this call or later."""
-        return self._entries(b"")
-
-    def close(self) -> None:
-        """Release the copy."""
-        with deadline.holding(self._refresh.lock, "a lookup"):
-            self._reset("")
-
-    def _entries(self, after: bytes) -> Iterator[tuple[bytes, Entry]]:
         self._refresh()
+        after = b""
         while True:
-            with deadline.holding(self._lock, "the search of the subscriptions"):
+            with deadline.holding(self._lock, _SEARCH):
                 keys = next(self._store.ids(after), [])
                 entries = self._store.get(keys)
             if not keys:
@@ -82,10 +77,54 @@ class Catalog:
             yield from ((key, entries[key]) for key in keys)
             after = keys[-1]
 
+    def close(self) -> None:
+        """Release the copy."""
+        with deadline.holding(self._refresh.lock, "a lookup"):
+            self._reset("")
+
+    def _candidates(self, selection: Selection) -> Iterator[tuple[bytes, Entry]]:
+        """Yield the entries in the range of ids that may have the labels."""
+        start, stop, labels, _ = selection
+        while True:
+            with deadline.holding(self._lock, _SEARCH):
+                if not labels:
+                    key = self._store.first(start, stop)
+                elif (index := self._fill_label_index()) is None:
+                    continue
+                else:
+                    key = index.first(labels, start, stop)
+                if key is None:
+                    return
+                entry = self._store.get([key])[key]
+            yield key, entry
+            start = key + b"\0"
+
+    def _fill_label_index(self) -> LabelIndex | None:
+        """Return the index if it is complete. Otherwise add some entries: after a timeout, the next call continues."""
+        index = self._labels = self._labels or LabelIndex()
+        if index.filled_to is None:
+            return index
+        keys = next(self._store.ids(index.filled_to), [])
+        index.add(self._store.get(keys))
+        index.filled_to = keys[-1] if keys else None
+        return None
+
+    def _restore(self, records: list[Message]) -> None:
+        index, self._labels = self._labels, None  # an error discards the index
+        keys = [] if index is None else [record.key() or b"" for record in records]
+        replaced = self._store.get(keys)
+        self._store.restore(records)
+        if index is not None:
+            index.remove(replaced)
+            index.add(self._store.get(keys))
+        self._labels = index
+
     def _reset(self, identity: str) -> None:
         with self._lock:
             self._store.close()
-            self._store = StateStore(None)
+            if self._labels is not None:
+                self._labels.close()
+            self._store, self._labels = StateStore(None), None
             self._store.status = Status(identity)
         self._refreshed_at = time.time()
 
@@ -116,7 +155,7 @@ class Catalog:
         for records in read_topic(self._connection, self._topic, end, {0: store.status.restored}):
             try:
                 with self._lock:
-                    store.restore(records)
+                    self._restore(records)
             except msgspec.DecodeError as error:
                 raise TocsinError(
                     f"{self._topic} has a record that the job did not write ({error}); correct topics.state"
@@ -149,13 +188,3 @@ class Catalog:
             f"the subscription {key.decode()!r:.80} is too large for {self._topic}, and compaction has removed it from "
             f"{self._source}; replace or remove it, or read it with 'tocsin index export'"
         )
-
-
-def _may_have(entry: Entry, labels: Mapping[str, str]) -> bool:
-    """Rule out deleted ids and other labels without building the expression tree."""
-    if entry.record is None or not labels:
-        return entry.is_live
-    try:
-        return labels.items() <= _labels_decoder.decode(entry.record).labels.items()
-    except RecursionError:
-        return True

@@ -161,7 +161,12 @@ class Client(Closeable):
         return None if found is None else conversion.from_subscription_record(found)
 
     def subscriptions(
-        self, *, after: str | None = None, limit: int | None = 100, labels: Mapping[str, str] | None = None
+        self,
+        *,
+        after: str | None = None,
+        limit: int | None = 100,
+        labels: Mapping[str, str] | None = None,
+        prefix: str = "",
     ) -> list[Subscription]:
         """Return a page of the accepted subscriptions, in the order of their ids.
 
@@ -171,10 +176,10 @@ class Client(Closeable):
             The last id of the previous page.
         limit
             The size of the page; None returns all subscriptions.
-        labels
-            Return only subscriptions that have all of these labels.
+        labels, prefix
+            Return only subscriptions that have all of these labels, and whose id starts with this text.
         """
-        page = self._catalog.page(_bytes(after or ""), _count("limit", limit), dict(labels or {}))
+        page = self._catalog.page(_bytes(after or ""), limit, labels or {}, prefix)
         return [conversion.from_subscription_record(found) for found in page]
 
     def match_count(self, id: str) -> MatchCount | None:

@@ -85,6 +85,7 @@ def list_subscriptions(
     limit: Annotated[int, Query(ge=1, le=1000)] = 100,
     label: Annotated[tuple[str, ...], Query(description="Require a label, as NAME=VALUE. Repeatable.")] = (),
     timeout: OptionalTimeout = None,
+    prefix: Annotated[str, Query(description="Require this start of the id.")] = "",
 ) -> Response:
     """Return a page of the subscriptions that the job has accepted."""
     if not all("=" in pair for pair in label):
@@ -93,7 +94,7 @@ def list_subscriptions(
     if len(labels) < len(set(label)):
         raise ValidationError("request.invalid", "a label is given with two values; give each label once", "label")
     backend.require_brokers(timeout)
-    found = backend.client.subscriptions(after=after, limit=limit + 1, labels=labels)
+    found = backend.client.subscriptions(after=after, limit=limit + 1, labels=labels, prefix=prefix)
     last = found[limit - 1].id if len(found) > limit else None
     return json_response(SubscriptionPage(_with_activity(backend, found[:limit]), last))
 

@@ -163,6 +163,12 @@ class StateStore:
             yield chunk
             last = chunk[-1]
 
+    def first(self, start: bytes, stop: bytes) -> bytes | None:
+        """Return the lowest id from ``start`` and below ``stop``, if there is one."""
+        query = "SELECT id FROM entries WHERE id >= ? AND id < ? ORDER BY id LIMIT 1"
+        row: tuple[bytes] | None = self._db.execute(query, (start, stop)).fetchone()
+        return None if row is None else row[0]
+
     def deleted_before(self, time: float) -> list[bytes]:
         """Return a chunk of the ids whose entries can expire and were stored before ``time``."""
         query = f"SELECT id FROM entries WHERE deleted_at < ? LIMIT {IDS_AT_ONCE}"

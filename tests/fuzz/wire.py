@@ -8,6 +8,7 @@ and headers after each step. The run stops at the first difference and prints it
 from __future__ import annotations
 
 import json
+import math
 import random
 import tempfile
 import warnings
@@ -15,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
+from unittest.mock import patch
 
 import msgspec
 import numpy as np
@@ -27,6 +29,7 @@ from tests.fuzz.seeds import command, first_failing_seed
 from tests.fuzz.trial import Counts
 from tests.support.stream.worker_records import RECORDS, absorb_task, records
 from tocsin import AmbiguousQueryWarning, Matcher
+from tocsin.index.api import merge_scheduler, tail
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.indexing.compaction import stats_of
 from tocsin.index.indexing.merge import merge
@@ -49,7 +52,7 @@ MAX_SUBSCRIPTIONS = 250
 LARGE_BLOCK = worker.EVENTS_PER_BLOCK + 100
 """Events repeat to fill a block of this size, which is matched with a small top-k to bound its output."""
 
-SINGLE_EVENTS = 6
+SINGLE_EVENTS, SINGLE_CHANGES = 6, 12
 SCHEMA = RECORDS.append(pa.field("headers", COLUMN_TYPE))
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -83,14 +86,41 @@ class Trial:
             choices = [None, *self.rng.choices(range(len(ids)), k=size + 2)]
             self.update({id_: self.rng.choice(choices) for id_ in self.rng.sample(ids, size)})
             yield from self.check(is_large=size > 1)
+        yield from self.change_one_at_a_time(ids)
         layout = IndexDirectory.of(self.folder)
         for plan in plan_forced_merge(stats_of(latest(layout).segments)):
             merge(layout, plan, BlockEngine())
         self.matcher = Matcher.load(self.folder)
         yield from self.check(is_large=False)
 
-    def update(self, changes: dict[str, int | None]) -> None:
-        """Give each id a subscription of the pool, or remove it."""
+    def change_one_at_a_time(self, ids: list[str]) -> Iterator[str]:
+        """Grow and index the matcher's tail, while merges run in the calling thread or, seldom, in a child process."""
+        small_merge = 0 if self.rng.random() < 0.1 else merge_scheduler.SMALL_MERGE
+        changes: dict[str, int | None] = {}
+        with (
+            patch.multiple(tail, BUILD_SECONDS=math.inf, MAX_SUBSCRIPTIONS=self.rng.choice((0, 2, 100))),
+            patch.object(merge_scheduler, "SMALL_MERGE", small_merge),
+        ):
+            for id_ in self.rng.choices(ids, k=SINGLE_CHANGES) if ids else ():
+                changes[id_] = None if self.rng.random() < 0.2 else self.rng.randrange(len(ids))
+                self.update_matcher({id_: changes[id_]})
+                yield from self.check_one_event()
+            self.matcher._index.await_merges()
+            yield from self.check_one_event()
+        self.update(changes)
+
+    def check_one_event(self) -> Iterator[str]:
+        event, top = self.rng.randrange(len(self.records)), self.rng.choice((None, 1, 10))
+        matches = self.matcher.match(self.records[event].text, top=top, time=EPOCH + timedelta(microseconds=self.time))
+        found, expected = [(match.id, match.score) for match in matches], self.expected(event, top)
+        self.counts.compared += 1
+        if found != expected:
+            yield self.describe(f"match after single changes, top {top}", event, found, expected)
+        if [listed.id for listed in self.matcher.subscriptions(limit=3)] != sorted(self.live)[:3]:
+            yield "the matcher lists other subscriptions than it has"
+
+    def update_matcher(self, changes: dict[str, int | None]) -> dict[str, dict[str, object] | None]:
+        """Give each id a subscription of the pool, or remove it. Return the records."""
         bodies = {id_: None if place is None else self.body(self.pool[place]) for id_, place in changes.items()}
         self.matcher.add_many({id_: body for id_, body in bodies.items() if body is not None})
         for id_, place in changes.items():
@@ -99,6 +129,11 @@ class Trial:
                 self.live.pop(id_, None)
             else:
                 self.live[id_] = place
+        return bodies
+
+    def update(self, changes: dict[str, int | None]) -> None:
+        """Apply changes to the matcher and to the index directory."""
+        bodies = self.update_matcher(changes)
         batch = records((b"absent", None), *((id_.encode(), body) for id_, body in bodies.items()))
         output = list(index_records(absorb_task(self.folder), iter([batch])))
         assert not rows.values_of(output, rows.Kind.DEAD_LETTER), "the worker rejected a valid subscription"
@@ -185,6 +220,7 @@ def find_difference(seed: int, counts: Counts) -> str | None:
     with (
         tempfile.TemporaryDirectory() as folder,
         warnings.catch_warnings(action="ignore", category=AmbiguousQueryWarning),
+        patch.object(tail, "MAX_SUBSCRIPTIONS", 0),  # otherwise the clock would decide, and a seed would not repeat
     ):
         try:
             return next(Trial(seed, Path(folder), counts).differences(), None)

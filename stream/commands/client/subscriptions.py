@@ -40,6 +40,7 @@ def subscriptions_list(
     json: JsonLinesOption = False,
     config: ConfigOption = None,
     overrides: SetOption = None,
+    prefix: Annotated[str, typer.Option(metavar="TEXT", help="List only those whose id starts with this.")] = "",
 ) -> None:
     """List the subscriptions that the job has accepted, by id, with their filters as text.
 
@@ -50,7 +51,7 @@ def subscriptions_list(
     from tocsin.stream.commands.support.kafka import open_client
 
     with open_client(settings) as client:
-        found = client.subscriptions(after=after, limit=limit + 1 if limit else None, labels=labels)
+        found = client.subscriptions(after=after, limit=limit + 1 if limit else None, labels=labels, prefix=prefix)
     page = found[: limit or None]
     if _wants_json(json):
         for subscription in page:
@@ -64,7 +65,8 @@ def subscriptions_list(
             f"there are more; continue with --after {printable(shlex.quote(page[-1].id))}, or list all with --limit 0"
         )
     elif not page:
-        print_message(f"the job {settings.job.name} has accepted no {'such ' * bool(after or labels)}subscriptions")
+        such = "such " if after or labels or prefix else ""
+        print_message(f"the job {settings.job.name} has accepted no {such}subscriptions")
 
 
 def subscriptions_get(

@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.failing_builds import fail_builds
 from tocsin import Matcher, TocsinError
-from tocsin.index.api import memory_index
+from tocsin.index.api import memory_index, tail
 from tocsin.index.api.memory_index import MemoryIndex
 from tocsin.index.indexing.merge_policy import FACTOR
 
@@ -17,6 +17,11 @@ BAD = {"bad": ""}
 
 def ids(matcher, event, **options):
     return [match.id for match in matcher.match(event, **options)]
+
+
+@pytest.fixture(autouse=True)
+def every_change_is_built(monkeypatch):
+    monkeypatch.setattr(tail, "MAX_SUBSCRIPTIONS", 0)
 
 
 @pytest.fixture
@@ -86,6 +91,21 @@ def test_a_subscription_that_the_oracle_has_matched_while_compiling_is_in_effect
         matcher.add("early", "a = 2", labels=BAD)
     assert ids(matcher, {"a": 1}) == ["early"]
     assert ["rejected" in message for message in warned()] == [True, False]
+
+
+def test_a_directly_evaluated_version_is_in_effect_and_returns_after_a_rejection(monkeypatch, warned):
+    fail_builds(monkeypatch)
+    matcher = Matcher()
+    matcher.add_many({"kept": "a = 0", "s": "a = 0"})
+    assert len(matcher) == 2
+    with monkeypatch.context() as patch:
+        patch.setattr(tail, "MAX_SUBSCRIPTIONS", 2)
+        patch.setattr(tail, "BUILD_SECONDS", 60)
+        matcher.add_many({"s": "a = 1", "unbuildable": {"filter": "a = 1", "labels": BAD}})
+        assert (ids(matcher, {"a": 1}), warned()) == (["s", "unbuildable"], [])
+    matcher.add_many({id_: {"filter": "a = 2", "labels": BAD} for id_ in ("s", "kept")})
+    assert [ids(matcher, {"a": a}) for a in range(3)] == [["kept"], ["s", "unbuildable"], []]
+    assert ["rejected" in message for message in warned()] == [True, True, False]
 
 
 def test_a_rejected_change_of_policy_keeps_the_alert_state(monkeypatch, warned):

@@ -82,8 +82,8 @@ def test_interleaving_adds_and_matches_does_not_rebuild_large_segments(monkeypat
         matcher.add(f"new{n}", f"n = {n}")
         matcher.remove(f"old{n}")
         assert ids(matcher.match({"n": n})) == [f"new{n}"]
-    assert 1 < max(sizes) <= 40
     assert len(matcher._index.snapshot().segments) <= 8
+    assert 1 < max(sizes) <= 40
 
 
 def test_get_returns_everything_that_was_added():

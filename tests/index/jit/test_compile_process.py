@@ -229,7 +229,7 @@ def test_evicting_a_kernel_removes_the_markers_of_other_versions(programs):
 
 def test_an_embedding_program_is_not_mistaken_for_python(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "executable", "/bin/sh")
-    assert compilation._interpreter().startswith(f"{sys.exec_prefix}/bin/python")
+    assert compilation.find_interpreter().startswith(f"{sys.exec_prefix}/bin/python")
     monkeypatch.setattr(sys, "executable", None)
     monkeypatch.setattr(sys, "exec_prefix", str(tmp_path))
     monkeypatch.setattr(compilation, "writable_folder", lambda: tmp_path)

@@ -119,7 +119,14 @@ def test_pages_follow_the_ids_and_the_labels(job, client):
     assert [one.id for one in client.subscriptions(limit=3, labels=labels)] == ["s00", "s06", "s09"]
     assert [one.id for one in client.subscriptions(after="s09", labels=labels)] == ["s12", "s15", "s18"]
     assert client.subscriptions(labels={"third": "3"}) == []
+    assert [one.id for one in client.subscriptions(prefix="s1", after="s12", labels=labels)] == ["s15", "s18"]
+    assert [one.id for one in client.subscriptions(prefix="s1", limit=2)] == ["s10", "s11"]
     assert client.get("rejected") is None
+    client.subscribe("s00", "a = 0", labels={"third": "3"})
+    client.subscribe("s01", "a = 1", labels=labels)
+    client.unsubscribe("s09")
+    job.catch_up()
+    assert [one.id for one in client.subscriptions(limit=3, labels=labels)] == ["s01", "s06", "s12"]
 
 
 def test_without_the_state_topic_only_lookups_fail(job, client, while_indexing):

@@ -53,6 +53,7 @@ def test_a_listing_pages_and_imports_as_it_is(broker, tmp_path):
     assert json.loads(first.stdout) == {"id": "a b", "filter": "x = 1"} | fields
     assert "--after 'a b'" in first.stderr
     assert tocsin("subscriptions", "list", "--label", "desk=ops").stdout == first.stdout
+    assert tocsin("subscriptions", "list", "--prefix", "a ").stdout == first.stdout
     second = tocsin("subscriptions", "list", "--after", "a b")
     assert (json.loads(second.stdout), second.stderr) == ({"id": "c", "filter": "y in (1, 2)"}, "")
     one = tocsin("subscriptions", "get", "c")

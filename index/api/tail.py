@@ -1,0 +1,67 @@
+"""Evaluates the tail, the subscriptions that are not indexed yet, for as long as that is cheaper than indexing them.
+
+A build has a fixed cost, and direct evaluation costs time for each subscription and event. The tail is indexed once its
+evaluation would have cost as much as a build, so the total is at most about twice that of the best choice in hindsight.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from time import thread_time
+
+from tocsin.index.contract.arrays import Int64s, UInt32s
+from tocsin.index.contract.engine import Engine
+from tocsin.index.contract.matches import Matches
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.search.direct import DirectMatcher
+from tocsin.index.search.reader import LiveSegment
+from tocsin.index.segments.deletions import NO_DELETIONS
+from tocsin.index.segments.manifest import SegmentEntry
+from tocsin.index.segments.segment import Segment, split_by_policy
+from tocsin.schemas.records import Subscription
+
+BUILD_SECONDS = 0.02
+"""The assumed CPU time of a small build, with its share of later merges."""
+
+MAX_SUBSCRIPTIONS = 100
+"""A longer tail is always indexed."""
+
+_SECONDS_PER_EVALUATION, _SECONDS_PER_BYTE = 15e-6, 50e-9
+"""The assumed time to evaluate one subscription for one event. It only predicts the next call; past calls are timed."""
+
+
+class DirectEvaluation:
+    """The segments of one tail as it grows, and the CPU time that they have cost."""
+
+    def __init__(self) -> None:
+        self.seconds = 0.0
+
+    def is_cheaper(self, subscriptions: int, texts: Sequence[bytes]) -> bool:
+        """Return whether a tail of this size should be evaluated directly for these events too."""
+        if not subscriptions:
+            return True
+        per_subscription = len(texts) * _SECONDS_PER_EVALUATION + sum(map(len, texts)) * _SECONDS_PER_BYTE
+        expected = (subscriptions + 1) * per_subscription  # decoding the events counts as one more
+        return subscriptions <= MAX_SUBSCRIPTIONS and self.seconds + expected < BUILD_SECONDS
+
+    def segments(self, engine: Engine, subscriptions: Collection[Subscription]) -> list[LiveSegment]:
+        """Return segments that have stored fields but no index. They must not be saved or merged."""
+        segments = []
+        for group in split_by_policy(sorted(subscriptions, key=lambda subscription: subscription.id)):
+            segment = Segment.without_index(engine, group)
+            segments.append(LiveSegment(SegmentEntry(segment.info), segment, _TimedMatcher(group, self), NO_DELETIONS))
+        return segments
+
+
+class _TimedMatcher(DirectMatcher):
+    def __init__(self, subscriptions: Sequence[Subscription], evaluation: DirectEvaluation) -> None:
+        super().__init__(subscriptions)
+        self._evaluation = evaluation
+
+    def match(
+        self, block: EventBlock, dead: UInt32s | None = None, most: int | None = None, floor: Int64s | None = None
+    ) -> Matches:
+        started = thread_time()
+        matches = super().match(block, dead, most, floor)
+        self._evaluation.seconds += thread_time() - started  # a race between threads only delays the build
+        return matches

@@ -1,0 +1,77 @@
+"""A `Matcher` evaluates a few changes directly, and indexes them once that is cheaper."""
+
+import pickle
+from datetime import UTC, datetime
+
+import pytest
+
+from tests.support.failing_builds import fail_builds
+from tocsin import Matcher
+from tocsin.index.api import tail
+
+
+@pytest.fixture
+def matcher():
+    matcher = Matcher()
+    matcher.add_many({f"s{n}": {"filter": "a = 1", "priority": n % 2} for n in range(6)})
+    assert len(matcher) == 6
+    return matcher
+
+
+@pytest.fixture
+def builds(matcher, monkeypatch):
+    """The sizes of the builds after the first load. The clock stands still, so only predicted costs count."""
+    monkeypatch.setattr(tail, "thread_time", lambda: 0.0)
+    return fail_builds(monkeypatch, lambda subscriptions: False)
+
+
+def ids(matches):
+    return [match.id for match in matches]
+
+
+def test_a_few_changes_take_effect_without_a_build_or_a_wider_projection(matcher, builds):
+    projection = matcher._current(())[1].projection
+    matcher.add("s2", "b = 1", priority=1, labels={"new": "yes"})
+    matcher.remove("s1")
+    assert ids(matcher.match({"a": 1, "b": 1}, top=3)) == ["s2", "s3", "s5"]
+    assert matcher.match({"b": 1})[0].labels == {"new": "yes"}
+    matcher.remove("s2")
+    matcher.add("s1", "b = 2")
+    assert list(map(ids, matcher.match_many([{"b": 1}, {"b": 2}]))) == [[], ["s1"]]
+    assert (len(matcher), "s2" in matcher, builds) == (5, False, [])
+    assert matcher._decoder.projection == projection
+
+
+@pytest.mark.parametrize("events", [[{"b": 1}] * 2_000, [{"b": 1, "text": "x" * 500_000}]], ids=["many", "large"])
+def test_an_expensive_call_indexes_the_tail_first(matcher, builds, events):
+    matcher.add("new", "b = 1")
+    assert ids(matcher.match_many(events)[-1]) == ["new"]
+    assert builds == [1]
+
+
+def test_events_in_a_row_index_the_tail_once(matcher, builds, monkeypatch):
+    clock = iter(range(1_000))
+    monkeypatch.setattr(tail, "thread_time", lambda: next(clock) * tail.BUILD_SECONDS / 10)
+    matcher.add("new", "b = 1")
+    for count in range(20):
+        assert ids(matcher.match({"b": 1})) == ["new"]
+        assert builds == [] or count >= 9
+    assert builds == [1]
+
+
+def test_a_long_tail_is_indexed(matcher, builds):
+    for number in range(tail.MAX_SUBSCRIPTIONS + 1):
+        matcher.add(f"new{number}", "b = 1")
+        assert len(matcher) == 7 + number
+    assert builds == [tail.MAX_SUBSCRIPTIONS + 1]
+
+
+def test_a_policy_in_the_tail_keeps_its_state_when_it_is_indexed_and_copied(matcher, builds):
+    event, times = {"b": 1, "host": "x"}, [datetime(2026, 1, 1, tzinfo=UTC)]
+    matcher.add("new", "b = 1", alert={"cooldown": "1h", "per": ["host"]})
+    assert [alert.key for alert in matcher.notify([event], times)[0]] == [{"host": ["x"]}]
+    matcher.add("plain", "b = 1")
+    assert (ids(matcher.notify([event], times)[0]), builds) == (["plain"], [])
+    for one in (pickle.loads(pickle.dumps(matcher)), matcher):
+        assert ids(one.notify([event], times)[0]) == ["plain"]
+        assert ids(one.notify([event | {"host": "y"}], times)[0]) == ["plain", "new"]
