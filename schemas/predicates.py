@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
-from typing import Final, get_args
+from typing import Any, Final, get_args
 
 from tocsin.schemas.expression import And, Attribute, Expression, Leaf, Not, Or
 from tocsin.schemas.traits import Traits
@@ -28,12 +28,12 @@ def conditions_of(leaf: Leaf) -> tuple[Expression, ...]:
 
 def iterate_leaves(expression: Expression) -> Iterator[Leaf]:
     """Yield the leaves from left to right, each followed by those that are nested in it."""
-    pending = [expression]
+    pending: list[Any] = [expression]
     while pending:
         node = pending.pop()
-        if isinstance(node, (And, Or)):
+        if type(node) is And or type(node) is Or:  # faster than isinstance, which consults the metaclass
             pending += reversed(node.args)
-        elif isinstance(node, Not):
+        elif type(node) is Not:
             pending.append(node.arg)
         else:
             yield node

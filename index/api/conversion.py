@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import operator
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
+from itertools import islice
 from time import time_ns
 from typing import Any
 
@@ -14,7 +15,9 @@ import msgspec
 
 from tocsin.index.api.python_values import ENCODING_ERRORS, locate_failure, normalise, to_json_value
 from tocsin.index.api.results import Explanation, PredicateResult, Subscription
+from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.explain import explanation
+from tocsin.index.jit.locks import delay_fork
 from tocsin.index.reference.oracle import as_score
 from tocsin.schemas import records
 from tocsin.schemas.alerts import format_policy
@@ -34,6 +37,9 @@ EventInput = Mapping[str, Any] | JsonText
 SubscriptionInput = Subscription | tuple[str, str | Mapping[str, Any]]
 """A subscription, or an id with either a filter or the fields of a JSON subscription record."""
 
+_VALIDATED_AT_ONCE = 1000
+"""The garbage collector runs once for this many subscriptions. Otherwise it would rescan the earlier ones often."""
+
 
 def to_subscription_record(given: SubscriptionInput, limits: Limits) -> records.Subscription:
     """Parse and validate a subscription."""
@@ -46,6 +52,24 @@ def to_subscription_record(given: SubscriptionInput, limits: Limits) -> records.
     decode_id(to_utf8(check_id_type(id_)), limits)
     text = to_subscription_text({"filter": body} if isinstance(body, str) else body)
     return decode_subscription(id_, text, limits, lambda message: _warn(id_, message))
+
+
+def validate_all(
+    subscriptions: Iterable[SubscriptionInput], validate: Callable[[SubscriptionInput], records.Subscription]
+) -> list[records.Subscription]:
+    """Validate each subscription. The message of an error names its id."""
+    valid, remaining = [], iter(subscriptions)
+    while some := list(islice(remaining, _VALIDATED_AT_ONCE)):
+        with delay_fork(), no_garbage_collection():
+            for given in some:
+                try:
+                    valid.append(validate(given))
+                except ValidationError as error:
+                    id_ = given.id if isinstance(given, Subscription) else given[0]
+                    raise ValidationError(
+                        error.code, f"subscription {id_!r:.80}: {error.message}", error.path
+                    ) from None
+    return valid
 
 
 def to_subscription_text(fields: Mapping[str, Any]) -> bytes:

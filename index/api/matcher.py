@@ -194,13 +194,7 @@ class Matcher:
             A subscription is invalid; the message names its id.
         """
         self._check_writable()
-        valid = []
-        for given in iterate_subscriptions(subscriptions):
-            try:
-                valid.append(self._validate(given))
-            except ValidationError as error:
-                id_ = given.id if isinstance(given, Subscription) else given[0]
-                raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
+        valid = conversion.validate_all(iterate_subscriptions(subscriptions), self._validate)
         with delay_fork(), self._lock:
             self._index.put(valid)
             self._alerts.note_replaced(valid)

@@ -13,35 +13,13 @@ import msgspec
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, AtLeast, Element, Expression, Leaf, Or
 from tocsin.schemas.limits import Limits
-from tocsin.schemas.validation.cost import CostMeter
-from tocsin.schemas.validation.leaves import check_leaf
+from tocsin.schemas.validation.check import ValidatedTree, validate_predicate
 
 CACHE_SIZE = 2**16
 """The maximum number of cached leaves. The cache is cleared when it is full."""
 
 MAX_DEPTH = 4
 """Deeper trees use the full decoder, because this path scans each level again for every level above it."""
-
-
-class ValidatedTree(msgspec.Struct, frozen=True, gc=False):
-    """A tree that is valid in mode ``all``.
-
-    Attributes
-    ----------
-    node
-        The tree.
-    leaves
-        How many leaves it has.
-    magnitude
-        The sum of its weights' magnitudes, as `tocsin.schemas.validation.check` counts it.
-    cost
-        An upper bound on its cost.
-    """
-
-    node: Expression
-    leaves: int
-    magnitude: float
-    cost: float = 0.0
 
 
 class _And(msgspec.Struct, tag_field="op", tag="and", forbid_unknown_fields=True):
@@ -95,9 +73,7 @@ class LeafCache:
             leaf = _decode_leaf(text)
             if isinstance(leaf, Element | AtLeast):
                 return None  # the expressions inside count towards the limits of the whole tree
-            magnitude, meter = check_leaf(leaf, self._limits, "all"), CostMeter(self._limits)
-            meter.add(leaf)
-            known = ValidatedTree(leaf, 1, magnitude, meter.upper_bound)
+            known = validate_predicate(leaf, self._limits, "all")
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, ValidationError):
             return None
         if len(self._known) >= CACHE_SIZE:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
-from typing import Any, Final, get_args
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Final, get_args
 
 import msgspec
 
@@ -13,10 +14,14 @@ from tocsin.schemas.codecs.json_syntax import parse
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.functions.instants import EPOCH, parse_instant, to_datetime
+from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import Limits, describe_value
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.validation.check import check_subscription
 from tocsin.schemas.validation.cost import CostMeter
+
+if TYPE_CHECKING:
+    from tocsin.schemas.filters.cached_parser import FilterCache
 
 MODES: Final[tuple[Mode, ...]] = get_args(Mode)
 MICROSECOND = timedelta(microseconds=1)
@@ -94,7 +99,7 @@ def to_subscription(
     elif source in ("event_pattern", "bool_query"):
         expression, warnings = _import(members, limits)
     elif members.filter is not None:
-        expression = _parse(members.filter, limits)
+        expression, magnitude = _parse(members.filter, limits, mode)
     assert expression is not None
     subscription = Subscription(
         id=id_,
@@ -200,20 +205,25 @@ def _import(members: SubscriptionFields, limits: Limits) -> tuple[Expression, li
     return convert_query(decoded("bool_query"), context, bool(members.strict), "$.bool_query")
 
 
-def _parse(text: str, limits: Limits) -> Expression:
-    # Imported lazily: bulk loads use trees and never need the grammar.
-    from tocsin.schemas.filters.cached_parser import try_parse_cached
+def _parse(text: str, limits: Limits, mode: Mode) -> tuple[Expression, float | None]:
+    """Return the tree of a filter and, if it is validated, the sum of its weight magnitudes."""
+    if len(text) <= limits.filter_tokens and (cached := _filter_cache(limits, mode, analyser()).parse(text)):
+        return cached
     from tocsin.schemas.filters.parser import parse_filter
 
-    with CostMeter(limits):  # parsing compiles each pattern
-        cached = try_parse_cached(text) if len(text) <= limits.filter_tokens else None
-    if cached is not None:
-        return cached
     try:
-        with CostMeter(limits):
-            return parse_filter(text, limits.filter_tokens)
+        with CostMeter(limits):  # parsing compiles each pattern
+            return parse_filter(text, limits.filter_tokens), None
     except ValidationError as error:
         raise _in_filter(error) from None
+
+
+@lru_cache(8)
+def _filter_cache(limits: Limits, mode: Mode, analyser: str) -> FilterCache:
+    """Return the process-wide cache for these parameters. The analyser determines which keywords are valid."""
+    from tocsin.schemas.filters.cached_parser import FilterCache  # bulk loads of trees never need the grammar
+
+    return FilterCache(limits, mode)
 
 
 def _with_text_position(error: ValidationError, text: str | None) -> ValidationError:

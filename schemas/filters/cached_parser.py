@@ -1,125 +1,151 @@
-"""A fast path for filter texts that caches parsed predicates by their text and scans only the connectives.
+"""Parses each shape of a filter or predicate once, and validates each distinct predicate once.
 
-Unusual syntax and all errors fall back to the full parser, which is much slower but reports the cause.
+Applications generate their filters, so many texts differ only in their literals. Unusual syntax and all errors are left
+to the full parser, which is much slower but reports the cause.
 """
 
 from __future__ import annotations
 
-import re
+from collections.abc import Sequence
 from functools import cache
-from typing import get_args
+from typing import Any, NamedTuple
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Expression, Leaf, Not, Or
-from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.expression import Expression, Not
+from tocsin.schemas.filters.printer import TEXT_LIMITS
+from tocsin.schemas.filters.shapes import MARKER, PredicateStep, Step, scan_connectives, split_literals
+from tocsin.schemas.filters.templates import Template, parse_template
 from tocsin.schemas.functions.texts import analyser
+from tocsin.schemas.limits import Limits
+from tocsin.schemas.records import Mode
+from tocsin.schemas.validation.check import MAX_INNER_DEPTH, ValidatedTree, validate_predicate
+from tocsin.schemas.validation.cost import CostMeter
 
 CACHE_SIZE = 2**16
-"""The maximum number of cached predicates. The cache is cleared when it is full."""
+"""The capacity, in entries of ordinary size. The cache is cleared when it is full."""
 
-_TOKEN = re.compile(r"'[^']*+(?:''[^']*+)*+'|[\w.]++|[^\s\w]")
-"""A token. As in the grammar, a dot joins adjacent characters into one word: ``1.and`` contains no connective."""
-
-_UNUSUAL = re.compile(r"[\"`;]|--|/\*")
-"""Syntax left to the full parser: quoted names and comments, which can contain connectives, and the semicolon."""
-
-_REST_OF_LIST = re.compile(r"(?:[^()']++|'[^']*+')*+\)")
-"""The rest of a list in parentheses."""
-
-_LEAF_TYPES = get_args(Leaf)
+_ENTRY_CHARACTERS = 64
+"""An entry counts once more for this many characters of its text."""
 
 
-class _Level:
-    """The operands read so far at one level of parentheses, and whether the next one is negated."""
+class _Plan(NamedTuple):
+    """The steps of a filter's shape, its number of literals, and a bound on the depth of its tree."""
 
-    def __init__(self) -> None:
-        self.is_negated = False
-        self._branches: list[Expression] = []
-        self._conjuncts: list[Expression] = []
+    steps: list[Step]
+    literals: int
+    depth: int
 
-    def add(self, operand: Expression, connective: str) -> None:
-        """Add an operand and the connective that follows it, or "" after the last operand."""
-        self._conjuncts.append(Not(operand) if self.is_negated else operand)
-        self.is_negated = False
-        if connective != "and":
-            self._branches.append(_joined(And, self._conjuncts))
-            self._conjuncts = []
 
-    def node(self) -> Expression:
-        """Return the tree."""
-        return _joined(Or, self._branches)
+class FilterCache:
+    """The filters that are valid in one mode, under one set of limits. Threads may share it."""
+
+    def __init__(self, limits: Limits, mode: Mode) -> None:
+        self._limits = limits
+        self._mode: Mode = mode
+        self._plans: dict[str, _Plan | None] = {}
+        self._fixed: dict[str, tuple[int, ...] | None] = {}  # the literals that select the template of a shape
+        self._templates: dict[tuple[str, ...], Template] = {}
+        self._predicates: dict[tuple[str, ...], ValidatedTree] = {}
+        self._size = 0
+
+    def parse(self, text: str) -> tuple[Expression, float | None] | None:
+        """Return a filter's tree, or None if the full parser must read it.
+
+        The second result is the sum of the weight magnitudes if the tree is within all limits, and otherwise None.
+        """
+        shape, literals = split_literals(text)
+        plan = self._plans.get(shape, False)
+        if plan is False:
+            plan = self._add_plan(shape)
+        if not isinstance(plan, _Plan) or plan.literals != len(literals):  # the text itself can contain markers
+            return None
+        try:
+            return self._run(plan, literals)
+        except (ValidationError, ValueError):
+            return None
+
+    def _run(self, plan: _Plan, literals: list[str]) -> tuple[Expression, float | None]:
+        operands: list[Any] = []
+        leaves, magnitude, cost = 0, 0.0, 0.0
+        meter: CostMeter | None = None
+        for step in plan.steps:
+            if type(step) is PredicateStep:
+                shape, first, stop = step
+                key = (shape, *literals[first:stop])
+                known = self._predicates.get(key) or self._add_predicate(key)
+                operands.append(known.node)
+                leaves += known.leaves
+                magnitude += known.magnitude
+                cost += known.cost
+                if cost > self._limits.cost:  # the exact cost decides, before more patterns are compiled
+                    unmetered = operands if meter is None else operands[-1:]
+                    meter = meter or CostMeter(self._limits)
+                    for operand in unmetered:
+                        meter.add(operand)
+            else:
+                kind: Any
+                kind, arity = step  # type: ignore[misc]
+                operands[-arity:] = [kind(operands[-1] if kind is Not else tuple(operands[-arity:]))]
+        is_valid = meter is None and leaves <= self._limits.leaves and plan.depth < self._limits.depth
+        return operands[0], magnitude if is_valid else None
+
+    def _add_plan(self, shape: str) -> _Plan | None:
+        steps, plan = scan_connectives(shape), None
+        if steps is not None and (depth := _depth_of(steps)) < TEXT_LIMITS.depth:
+            plan = _Plan(steps, len(MARKER.findall(shape)), depth)
+        self._reserve(8 * len(shape))  # each predicate has a step
+        self._plans[shape] = plan
+        return plan
+
+    def _add_predicate(self, key: tuple[str, ...]) -> ValidatedTree:
+        shape, literals = key[0], key[1:]
+        fixed = self._fixed.get(shape, ())
+        if fixed is None:
+            raise ValueError("not a single predicate")
+        template = self._templates.get((shape, *[literals[place] for place in fixed]))
+        if template is None:
+            template = self._add_template(shape, literals)
+        known = validate_predicate(template.bind(literals), self._limits, self._mode)
+        self._reserve(len(shape) + sum(map(len, literals)))
+        self._predicates[key] = known
+        return known
+
+    def _add_template(self, shape: str, literals: Sequence[str]) -> Template:
+        remaining = iter(literals)
+        text = MARKER.sub(lambda _: next(remaining), shape)
+        with CostMeter(self._limits):  # parsing compiles each pattern
+            template = parse_template(text)
+        self._reserve(8 * len(text))  # each literal has a reader
+        self._fixed[shape] = None if template is None else template.fixed
+        if template is None:
+            raise ValueError("not a single predicate")
+        self._templates[shape, *[literals[place] for place in template.fixed]] = template
+        return template
+
+    def _reserve(self, characters: int) -> None:
+        size = 1 + characters // _ENTRY_CHARACTERS
+        if self._size + size > CACHE_SIZE:
+            self._plans, self._fixed, self._templates, self._predicates, self._size = {}, {}, {}, {}, 0
+        self._size += size
+
+
+def _depth_of(steps: Sequence[Step]) -> int:
+    """Return a bound on the depth of a tree. A predicate can be negated, and one with parentheses can nest others."""
+    depths: list[int] = []
+    for step in steps:
+        if isinstance(step, PredicateStep):
+            depths.append(2 + MAX_INNER_DEPTH * ("(" in step.shape))
+        else:
+            depths[-step.arity :] = [1 + max(depths[-step.arity :])]
+    return depths[0]
+
+
+@cache
+def _unlimited_cache(analyser: str) -> FilterCache:
+    return FilterCache(TEXT_LIMITS, "relaxed")  # this mode allows every weight
 
 
 def try_parse_cached(text: str) -> Expression | None:
     """Parse a filter made of predicates, "and", "or", "not" and parentheses; return None for any other text."""
-    if _UNUSUAL.search(text):
-        return None
-    levels = [_Level()]
-    operand: Expression | None = None
-    start, inner, between = -1, 0, False
-    position = 0
-    while found := _TOKEN.search(text, position):
-        token, position = found[0], found.end()
-        word = token.lower() if token.isalpha() else token
-        if inner or (start >= 0 and token == "("):
-            listed = None if inner else _REST_OF_LIST.match(text, position)
-            if listed is not None:
-                position = listed.end()
-            else:
-                inner += (token == "(") - (token == ")")
-        elif word == "and" and between:
-            between = False
-        elif word in ("and", "or", ")"):
-            operand = _predicate(text[start : found.start()]) if start >= 0 else operand
-            if operand is None or (token == ")" and len(levels) == 1):
-                return None
-            levels[-1].add(operand, "" if token == ")" else word)
-            operand = levels.pop().node() if token == ")" else None
-            start = -1
-        elif operand is not None:
-            return None
-        elif start < 0 and token == "(":
-            levels.append(_Level())
-        elif start < 0 and word == "not" and not levels[-1].is_negated:
-            levels[-1].is_negated = True
-        else:
-            start = found.start() if start < 0 else start
-            between = between or word == "between"
-    operand = _predicate(text[start:]) if start >= 0 else operand
-    if operand is None or len(levels) > 1:
-        return None
-    levels[0].add(operand, "")
-    return levels[0].node()
-
-
-def _joined(kind: type[And | Or], args: list[Expression]) -> Expression:
-    return args[0] if len(args) == 1 else kind(tuple(args))
-
-
-def _predicate(text: str) -> Expression | None:
-    return _predicate_cache(analyser()).get(text.strip())
-
-
-class _PredicateCache:
-    """A cache of parsed predicates, keyed by their text."""
-
-    def __init__(self) -> None:
-        self._leaves: dict[str, Expression | None] = {}
-
-    def get(self, text: str) -> Expression | None:
-        """Return the leaf for a text, or None if the text is invalid or is not a single leaf."""
-        if text not in self._leaves:
-            if len(self._leaves) >= CACHE_SIZE:
-                self._leaves.clear()
-            try:
-                tree = parse_filter(text)
-            except ValidationError:  # not cached: a predicate can be too costly because of those before it
-                return None
-            self._leaves[text] = tree if isinstance(tree, _LEAF_TYPES) else None
-        return self._leaves[text]
-
-
-@cache
-def _predicate_cache(analyser: str) -> _PredicateCache:
-    """Return the process-wide cache for an analyser. The analyser determines which keywords are valid."""
-    return _PredicateCache()
+    parsed = _unlimited_cache(analyser()).parse(text)
+    return None if parsed is None else parsed[0]

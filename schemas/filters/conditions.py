@@ -63,13 +63,17 @@ _FIELD_PATH = re.compile(r"\.(\w+)(?:\[(\d+)\])?")
 
 
 class Condition(NamedTuple):
-    """A leaf without its attribute: its type, its fields, and each field's tokens for error positions."""
+    """A leaf without its attribute: its type, its fields, and each field's tokens.
+
+    ``is_verbatim`` is false if the type or the fields depend on the content of a token, beyond its value.
+    """
 
     kind: Callable[..., Leaf]
     members: Mapping[str, Any] = {}
     tokens: Mapping[str, Sequence[Token]] = {}
     negated: bool = False
     other: Operand | None = None
+    is_verbatim: bool = True
 
     def weighing(self, weight: Token) -> Condition:
         """Return the condition with a weight for the predicate as a whole."""
@@ -246,7 +250,7 @@ class ConditionRules(Generic[Part]):
         members: dict[str, Any] = {"pattern" if kind is Glob else "text": text}
         if operator.type == "ILIKE" or (rest and rest[-1].type == "IGNORE"):
             members["ignore_case"] = True
-        return Condition(kind, members, {"pattern": (pattern,), "text": (pattern,)})
+        return Condition(kind, members, {"pattern": (pattern,), "text": (pattern,)}, is_verbatim=False)
 
     def cidr(self, parts: list[Token]) -> Condition:
         return Condition(Cidr, {"networks": tuple(map(text_of, parts))}, {"networks": parts})

@@ -83,8 +83,12 @@ class Instant(NamedTuple):
     @property
     def value(self) -> str:
         """The literal as the bound of a time range. A time without a zone is in UTC."""
-        text = text_of(self.text)
-        return text if parse_instant(f"{text}Z") is None else f"{text}Z"
+        return with_zone(text_of(self.text))
+
+
+def with_zone(time: str) -> str:
+    """Return a time literal with the zone UTC if it lacks one."""
+    return time if parse_instant(f"{time}Z") is None else f"{time}Z"
 
 
 class OperandRules:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextvars import ContextVar
 from functools import cache
 from importlib import resources
 from itertools import islice
@@ -34,6 +35,8 @@ _TOKEN = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 """An approximate lexer for counting tokens. A two-character operator counts twice, and a quoted name by its words."""
+
+_CONDITIONS: ContextVar[list[Condition] | None] = ContextVar("conditions", default=None)
 
 
 def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens) -> Expression:
@@ -63,6 +66,16 @@ def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens) -> Expre
     except UnexpectedInput:
         raise syntax_error(parser, text) from None
     return tree
+
+
+def parse_with_conditions(text: str) -> tuple[Expression, list[Condition]]:
+    """Parse a text of any length. Return its tree, and the condition of each leaf that has no nested expression."""
+    conditions: list[Condition] = []
+    token = _CONDITIONS.set(conditions)
+    try:
+        return parse_filter(text, len(text)), conditions
+    finally:
+        _CONDITIONS.reset(token)
 
 
 @cache
@@ -95,6 +108,8 @@ class _Builder(OperandRules, RecordConditionRules, ConditionRules[TreeWithDepth]
     """Grammar actions that build the expression tree."""
 
     def leaf(self, operand: Operand, condition: Condition) -> TreeWithDepth:
+        if (conditions := _CONDITIONS.get()) is not None:
+            conditions.append(condition)
         return condition.of(operand)
 
     def or_chain(self, parts: list[Any]) -> TreeWithDepth:

@@ -14,7 +14,7 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Compare, Distinct, EqualsSet, ExplicitNull, GeoBox, GeoDistance, IsObject, Near
 from tocsin.schemas.filters.conditions import BOUND, Condition, Items
 from tocsin.schemas.filters.operands import Operand, position_of, value_of
-from tocsin.schemas.values import Number
+from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number
 
 _METERS: Final = {"m": 1, "km": 1000, "mi": 1609.344}
 
@@ -112,9 +112,18 @@ def _keywords(listed: Items | Token) -> Sequence[Token]:
 
 
 def _meters(distance: Token) -> Number:
-    """Convert a distance in decimal arithmetic, so that 1.1 km is 1100 m exactly."""
     text = distance.casefold()
     unit = next(unit for unit in ("km", "mi", "m") if text.endswith(unit))
-    number, factor = value_of(distance.update(value=text.removesuffix(unit).rstrip())), _METERS[unit]
-    meters = Decimal(repr(number)) * Decimal(repr(factor))
-    return int(meters) if isinstance(number, int) and isinstance(factor, int) else float(meters)
+    number = value_of(distance.update(value=text.removesuffix(unit).rstrip()))
+    assert not isinstance(number, str)
+    return to_meters(number, unit)
+
+
+def to_meters(number: Number, unit: str) -> Number:
+    """Convert a distance in decimal arithmetic, so that 1.1 km is 1100 m exactly."""
+    if isinstance(number, int) and not INT64_MIN <= number <= INT64_MAX:
+        raise ValueError("the parser rejects this integer")
+    factor = _METERS[unit]
+    if isinstance(number, int) and isinstance(factor, int):
+        return number * factor
+    return float(Decimal(repr(number)) * Decimal(repr(factor)))

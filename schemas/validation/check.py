@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
+
+import msgspec
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, AtLeast, Element, Expression, Leaf, Not, Or
+from tocsin.schemas.expression import And, Element, Expression, Leaf, Not, Or
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits, format_number
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.validation.common import check_weight
-from tocsin.schemas.validation.cost import CostMeter
+from tocsin.schemas.validation.cost import CostMeter, bound_cost
 from tocsin.schemas.validation.leaves import check_leaf
 from tocsin.schemas.validation.modes import check_mode
 from tocsin.schemas.validation.output_topic import check_topic_name
@@ -23,6 +26,29 @@ MAX_NESTED_PREDICATES = 8
 
 MAX_INNER_DEPTH = 64
 """The maximum depth of the expression inside such a predicate, which is encoded and evaluated recursively."""
+
+_CONNECTIVES = frozenset((And, Or, Not))
+
+
+class ValidatedTree(msgspec.Struct, frozen=True, gc=False):
+    """A tree that is valid in some mode.
+
+    Attributes
+    ----------
+    node
+        The tree.
+    leaves
+        How many leaves it has.
+    magnitude
+        The sum of its weights' magnitudes, as `check_subscription` counts it.
+    cost
+        An upper bound on its cost.
+    """
+
+    node: Expression
+    leaves: int
+    magnitude: float
+    cost: float = 0.0
 
 
 def check_subscription(
@@ -108,6 +134,16 @@ def measure_expression(expression: Expression, limits: Limits) -> tuple[int, flo
     return _check_tree(expression, limits, "$", "all")
 
 
+def validate_predicate(predicate: Expression, limits: Limits, mode: Mode) -> ValidatedTree:
+    """Validate a leaf or a negated leaf, and return its shares of the limits on a whole tree."""
+    leaf: Any = predicate.arg if type(predicate) is Not else predicate
+    if leaf.traits.conditions is not None:
+        with (meter := CostMeter(limits)):
+            leaves, magnitude = _check_tree(predicate, limits, "$", mode)
+        return ValidatedTree(predicate, leaves, magnitude, meter.upper_bound)
+    return ValidatedTree(predicate, 1, check_leaf(leaf, limits, mode), bound_cost(leaf, limits))
+
+
 def _check_tree(expression: Expression, limits: Limits, path: str, mode: Mode | None) -> tuple[int, float]:
     """Validate a tree; return its number of leaves and the sum of its weight magnitudes, 1 for an omitted weight."""
     count, total = 0, 0.0
@@ -156,7 +192,7 @@ def _leaves(expression: Expression, limits: Limits, path: str) -> Iterator[tuple
 
     This enforces the limits on depth. ``around`` holds the depth of each leaf that encloses a node.
     """
-    stack: list[tuple[Expression, Trail, int, tuple[int, ...]]] = [(expression, ROOT, 0, ())]
+    stack: list[tuple[Any, Trail, int, tuple[int, ...]]] = [(expression, ROOT, 0, ())]
     while stack:
         node, trail, depth, around = stack.pop()
         if around and (len(around) > MAX_NESTED_PREDICATES or depth - around[0] > MAX_INNER_DEPTH):
@@ -168,14 +204,14 @@ def _leaves(expression: Expression, limits: Limits, path: str) -> Iterator[tuple
                 "nested ANDs and ORs",
                 format_path(trail, path),
             )
-        if not isinstance(node, (And, Or, Not)):
+        if type(node) not in _CONNECTIVES:
             yield node, trail, bool(around)
-            if not isinstance(node, (Element, AtLeast)):
+            if node.traits.conditions is None:
                 continue
             around += (depth,)
-        if isinstance(node, Not):
+        if type(node) is Not:
             stack.append((node.arg, (trail, -1), depth + 1, around))
-        elif isinstance(node, Element):
+        elif type(node) is Element:
             stack.append((node.where, (trail, WHERE), depth + 1, around))
         else:
             indices = range(len(node.args) - 1, -1, -1)

@@ -17,17 +17,16 @@ The constants rest on these CPU times of ``PatternSet.matching`` on 1,000 random
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextvars import ContextVar
 from typing import Any, Final
 
-import msgspec
-
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Attribute, Derive, Expression, Glob, Matches, Near, Not, Or
+from tocsin.schemas.expression import And, Attribute, Derive, Expression, Glob, Leaf, Matches, Near, Not, Or
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.functions.texts import glob_ignoring_case, glob_regex
 from tocsin.schemas.limits import NO_LIMITS, Limits
-from tocsin.schemas.predicates import PREDICATES
+from tocsin.schemas.predicates import PREDICATES, conditions_of, inputs_of
 from tocsin.schemas.traits import Evaluation
 from tocsin.schemas.validation.partial_matches import count_partial_matches
 
@@ -130,23 +129,29 @@ class CostMeter:
             return f"it computes {self._functions:,} different functions; use fewer, or have the publisher compute them"
         return f"it has {self._others:,} predicates that are evaluated one by one; use fewer"
 
-    def _charge(self, node: Any) -> list[Any]:
-        """Add the cost of one node or attribute, and return the nodes and attributes in it."""
-        if isinstance(node, And | Or | Not):
-            return _nested(node)
-        if isinstance(node, Matches | Glob):
+    def _charge(self, node: Any) -> Sequence[Any]:
+        """Add the cost of one node or derived attribute, and return the nodes and derived attributes in it."""
+        kind = type(node)
+        if kind is And or kind is Or:
+            return node.args  # type: ignore[no-any-return]
+        if kind is Not:
+            return (node.arg,)
+        if kind is Derive:
+            if not self._is_new(node):
+                return ()
+            self.upper_bound += 1
+            self._functions += 1
+            return () if isinstance(node.of, str) else (node.of,)
+        if node.traits.evaluation is Evaluation.PATTERN:
             self._charge_pattern(node)
-            return _nested(node)
-        if not self._is_new(node if isinstance(node, Derive) else id(node)):
-            return []
-        keywords = node.first + node.second if isinstance(node, Near) else ()
-        units = 1 + sum(map(len, keywords)) // KEYWORD_CHARACTERS_PER_UNIT
-        self.upper_bound += units
-        if isinstance(node, Derive):
-            self._functions += units
-        else:
+        elif self._is_new(id(node)):
+            characters = sum(map(len, node.first + node.second)) if kind is Near else 0
+            units = 1 + characters // KEYWORD_CHARACTERS_PER_UNIT
+            self.upper_bound += units
             self._others += units
-        return _nested(node)
+        else:
+            return ()
+        return [*[one for one in inputs_of(node).values() if type(one) is Derive], *conditions_of(node)]
 
     def _charge_pattern(self, leaf: Matches | Glob) -> None:
         try:
@@ -166,6 +171,15 @@ class CostMeter:
         return is_new
 
 
+def bound_cost(leaf: Leaf, limits: Limits) -> float:
+    """Return an upper bound on the cost of one leaf. Raise as `CostMeter.add` does."""
+    if type(leaf) in _INDEXED and type(leaf.attribute) is str:  # type: ignore[union-attr]
+        return 0.0
+    meter = CostMeter(limits)
+    meter.add(leaf)
+    return meter.upper_bound
+
+
 def _pattern_cost(size: int, partial_matches: float) -> float:
     return 1 + size / INSTRUCTIONS_PER_UNIT + PARTIAL_MATCH_COST * partial_matches
 
@@ -174,9 +188,3 @@ def _regex(leaf: Matches | Glob) -> str:
     if isinstance(leaf, Matches):
         return leaf.pattern
     return glob_ignoring_case(leaf.pattern)[0] if leaf.ignore_case else glob_regex(leaf.pattern)
-
-
-def _nested(node: msgspec.Struct) -> list[Any]:
-    """Return the subtrees and derived attributes in the fields of any kind of node."""
-    fields = (field if isinstance(field, tuple) else (field,) for field in msgspec.structs.astuple(node))
-    return [part for field in fields for part in field if isinstance(part, msgspec.Struct)]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import (
@@ -23,6 +23,7 @@ from tocsin.schemas.expression import (
     Range,
     RecordLeaf,
     StartsWith,
+    ValueLeaf,
     Version,
     Within,
 )
@@ -34,6 +35,7 @@ from tocsin.schemas.functions.texts import fold, glob_ignoring_case, glob_regex,
 from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.limits import Limits, describe_value
 from tocsin.schemas.records import Mode
+from tocsin.schemas.traits import Evaluation
 from tocsin.schemas.validation.common import (
     Bound,
     check_attribute,
@@ -68,10 +70,10 @@ def check_leaf(leaf: Leaf, limits: Limits, mode: Mode | None) -> float:
     ValidationError
         For the first violation, with a path relative to the leaf.
     """
-    if isinstance(leaf, RecordLeaf):
-        check_record_leaf(leaf, limits)
+    if leaf.traits.evaluation is Evaluation.SIDE_INDEX:
+        check_record_leaf(cast("RecordLeaf", leaf), limits)
         return _check_leaf_weight(leaf, mode)
-    check_attribute(leaf.attribute, limits)
+    check_attribute(cast("ValueLeaf", leaf).attribute, limits)
     magnitude = _CHECKS[type(leaf)](leaf, limits)
     return _check_leaf_weight(leaf, mode) if magnitude is None else magnitude
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.expression import Attribute, Derive, Expression, Glob, Matches
-from tocsin.schemas.predicates import inputs_of, iterate_leaves
+from tocsin.schemas.predicates import iterate_leaves
 
 MAX_WARNINGS: Final = 5
 
@@ -34,13 +34,14 @@ def find_likely_mistakes(expression: Expression) -> list[str]:
     """Return up to `MAX_WARNINGS` distinct messages, each with a remedy, from left to right."""
     messages: dict[str, None] = {}
     for leaf in iterate_leaves(expression):
-        inputs = inputs_of(leaf)
-        for name in inputs.values():
-            if not (isinstance(name, str) and name.isidentifier()) and (message := _position(name)):
-                messages[message] = None
-        if isinstance(leaf, Glob) and (message := _backslash(leaf.pattern)):
-            messages[message] = None
-        if isinstance(attribute := inputs.get("attribute"), Derive) and (message := _wrong_case(leaf, attribute)):
+        for field in leaf.traits.inputs:
+            name = getattr(leaf, field)
+            if name is not None and not (type(name) is str and name.isidentifier()):
+                if message := _position(name):
+                    messages[message] = None
+                if field == "attribute" and type(name) is Derive and (message := _wrong_case(leaf, name)):
+                    messages[message] = None
+        if type(leaf) is Glob and (message := _backslash(leaf.pattern)):
             messages[message] = None
         if len(messages) >= MAX_WARNINGS:
             break

@@ -23,6 +23,7 @@ import numpy as np
 import pyarrow as pa
 
 from benchmarks.support.command import run
+from tests.fuzz import shapes
 from tests.fuzz.draw_wire import AVRO_SCHEMA, INVALID, TOPIC, WireDraw, WireEvent
 from tests.fuzz.reference import Reference
 from tests.fuzz.seeds import command, first_failing_seed
@@ -36,6 +37,7 @@ from tocsin.index.indexing.merge import merge
 from tocsin.index.indexing.merge_policy import plan_forced_merge
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.segments.manifest import latest
+from tocsin.index.segments.segment import Segment
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.schemas.codecs.json_codec import decode_event, encode_subscription
 from tocsin.schemas.filters.printer import format_filter
@@ -53,6 +55,10 @@ LARGE_BLOCK = worker.EVENTS_PER_BLOCK + 100
 """Events repeat to fill a block of this size, which is matched with a small top-k to bound its output."""
 
 SINGLE_EVENTS, SINGLE_CHANGES = 6, 12
+
+RESHAPED = 10
+"""So many filters are also parsed with other literals, valid or not."""
+
 SCHEMA = RECORDS.append(pa.field("headers", COLUMN_TYPE))
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -79,6 +85,8 @@ class Trial:
 
     def differences(self) -> Iterator[str]:
         """Yield a description of each result that is not the oracle's."""
+        sample = self.rng.sample(self.pool, min(len(self.pool), RESHAPED))
+        yield from shapes.find_differences([format_filter(one.expression) for one in sample], self.rng)
         ids = [subscription.id for subscription in self.pool]
         self.update({id_: place for place, id_ in enumerate(ids) if self.rng.random() < 0.8})
         yield from self.check(is_large=False)
@@ -149,6 +157,8 @@ class Trial:
         return fields
 
     def check(self, is_large: bool) -> Iterator[str]:
+        for entry in latest(self.folder).segments:
+            assert Segment.open(IndexDirectory.of(self.folder), entry.segment.name).split is None, "a build failed"
         everyone = range(len(self.records))
         order = self.rng.choices(everyone, k=LARGE_BLOCK) if is_large else self.rng.sample(everyone, len(everyone))
         top = self.rng.choice((1, 4) if is_large else (None, None, 1, 10))

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import random
 import time
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.fuzz import shapes
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.filters import cached_parser
 from tocsin.schemas.filters.cached_parser import try_parse_cached
 from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.filters.templates import parse_template
 from tocsin.schemas.functions.texts import set_analyser
+from tocsin.schemas.limits import DEFAULT_LIMITS
 
 PREDICATES = (
     "a = 'x'", "a = 'it''s and ( or'", "b between 1 and 3", "b BETWEEN 1 AND 3", "c in ('y', 'z')", "not c in ('y')",
@@ -82,6 +87,7 @@ def test_the_fast_path_gives_up_in_linear_time() -> None:
         "a = 'x' and (b between 1 and 3 or c in ('y', 'z'))",
         "(a = 'x')",
         "a = 1 OR d exists",
+        "not not b = 1",
         "not a = 1 and NOT(b = 2 or not c not in (1)) or d exists",
     ],
 )
@@ -100,7 +106,7 @@ def test_plain_predicates_and_connectives_take_the_fast_path(text: str) -> None:
         "a = 1 and not",
         "(not) a = 1",
         "a = 1 not b = 1",
-        "not not b = 1",
+        "not not not b = 1",
         "a = 'x' b = 1",
         "(a = 'x'",
         "a = 1 -- or b = 1",
@@ -124,3 +130,48 @@ def test_the_cache_follows_the_current_analyser() -> None:
     finally:
         set_analyser("words")
     assert try_parse_cached(text) is None  # not a word
+
+
+SHAPES = (
+    *PREDICATES,
+    "a = -1 or a > +2.5 or -3 < a - 1 <= - 4 or 1 - a = -1e3",
+    "a in (1^2, 'x', true^-0.5, 3)^4 and a in (1, 2^0) and a strong not in ('x', 1) and 1 = a and 'x' != a",
+    "a > 1 ^2 or a exists ^-1 or 1 < a < 2 ^3",
+    "a like 'x' or a ilike 'x%' escape '!' or a not like 'x'",
+    "t > time '2026-05-01' and t = date '2026-05-01' and t != time '2026-05-01T08:00:00'",
+    "t between time '2026-01-01' and time '2026-06-01' and v version between '1.0' and '2.0' and v version != '1.1'",
+    'p within 1.1 km of (-1, 2) or p within 2mi of (1, 2) or point(a, "b") not within +3 M of (1, -2)',
+    "p within box (-1, -2, 3, 4) ^2",
+    "t has 'a' and t has none ('b', 'c d') and t has any prefix ('e'^2, 'f')^3 ignore accents",
+    "t has any ('a', 'b') within 3 words before prefix 'c' ^2",
+    "a matches 'x' and a glob 'x*' ignore case and a matches 'y' and ip in cidr ('10.0.0.0/8', '::1/128')",
+    "a contains 'x' and a starts with 'y' and a contains all (1, 'x') and a within (1) and a is distinct from 'x'",
+    "hour(t, 'UTC') between 1 and 2 and substring(a, 1, 2) = 'x' and age(t, 'days') < 1 and a % 2 = 1",
+    '"a".* = 1 and `b` < field("c" + 1) and count("d") > 1 and "e" is distinct from field(`f`)',
+    "any \"o\" where (a = 1 and b = 'x') and not at least 1 of (a = 1, b = 2)",
+    "a = \x03 and b = 1",
+)
+
+
+@pytest.mark.parametrize("text", SHAPES)
+def test_other_literals_in_a_shape_give_the_parsers_tree_or_error(text: str) -> None:
+    assert list(shapes.find_differences([text] * 8, random.Random(text), variants=12)) == []
+
+
+def test_a_shape_is_parsed_once_and_equal_predicates_are_one_object(monkeypatch: pytest.MonkeyPatch) -> None:
+    parsed = []
+    monkeypatch.setattr(cached_parser, "parse_template", lambda text: parsed.append(text) or parse_template(text))
+    cache = cached_parser.FilterCache(DEFAULT_LIMITS, "all")
+    texts = [f"a = 'x' and (b < {n}.5 or not t has none ('w{n}', 'v'))" for n in range(50)]
+    results = [cache.parse(text) for text in texts]
+    assert results == [(parse_filter(text), 3.0) for text in texts]
+    assert len(parsed) == 3
+    assert results[0][0].args[0] is results[1][0].args[0]
+
+
+def test_the_cache_is_bounded_by_the_size_of_its_texts(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(cached_parser, "CACHE_SIZE", 1000)
+    cache = cached_parser.FilterCache(DEFAULT_LIMITS, "all")
+    for number in range(100):
+        assert cache.parse(text := f"a = '{'x' * 6400}{number}'") == (parse_filter(text), 1.0)
+        assert len(cache._predicates) <= 10

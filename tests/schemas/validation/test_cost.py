@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import Derive, Glob, In, Matches, Not, Or
+from tocsin.schemas.expression import And, Compare, Derive, Element, Glob, In, Matches, Not, Or
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.filters.printer import format_filter
 from tocsin.schemas.functions import patterns
@@ -133,10 +133,10 @@ def test_indexed_predicates_are_free_and_repeated_parts_count_once():
     assert cost(Or((Matches("t", "a+"),) * 9)) == cost(Matches("t", "a+"))
 
 
-def test_unknown_leaf_costs_one_unit_plus_its_contents():
-    new = msgspec.defstruct("New", ["other", "where", "args"], frozen=True)
-    pattern = Matches("t", "a+")
-    assert cost(new(Derive("abs", "a"), Not(pattern), (new("b", None, (1, 2)),))) == 3 + cost(pattern)
+def test_a_record_leaf_costs_one_unit_plus_its_contents() -> None:
+    pattern = Matches("a", "x+")
+    inner = Compare(Derive("abs", "a"), "lt", Derive("floor", Derive("abs", "a")))
+    assert cost(Element("o", And((Not(pattern), inner)))) == 4 + cost(pattern)
 
 
 def test_no_limits_has_every_limit_at_its_maximum():
