@@ -35,7 +35,9 @@ class Workload:
         self._source, self._draw = SavedSearches(), KINDS[kind]
         self.events = [json.dumps(self._source.event()).encode() for _ in range(EVENTS)]
         self.matcher = Matcher()
-        self.load(self.draw(range(100)))  # loads the kernels and the parser
+        self.load(self.draw(range(100)))
+        for event in self.events:  # this loads the kernels, as the load above does the parser
+            self.matcher.match(event)
         self.matcher, self.count = Matcher(), count
 
     def draw(self, numbers: range) -> dict[str, Body]:

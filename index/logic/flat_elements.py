@@ -12,47 +12,26 @@ tree is still right, because its leading conjuncts follow from the leaf.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
 from tocsin.index.logic.attribute_names import base_attribute, count_path, fields_prefix, is_computed, sole_name
-from tocsin.index.logic.flat_tree import conjuncts, flat_tree, iterate_tests
+from tocsin.index.logic.flat_tree import conjuncts, iterate_tests
 from tocsin.schemas.expression import (
     SELF,
     And,
     AtLeast,
     Attribute,
-    Derive,
     Element,
     Exists,
     Expression,
-    Leaf,
     Not,
     NotExists,
     Or,
-    RecordLeaf,
 )
 from tocsin.schemas.predicates import inputs_of
-from tocsin.schemas.records import Subscription
-from tocsin.schemas.traits import Reads
-
-
-def flatten_elements(subscription: Subscription) -> Subscription:
-    """Return an equivalent subscription in which every ``element`` that `can_flatten` accepts is rewritten."""
-    expression = subscription.expression
-    if not any(type(leaf) is Element for leaf in iterate_tests(expression)):
-        return subscription
-    if subscription.mode == "all":
-        expression = _rewrite(expression)
-        if isinstance(expression, And):  # the builder is faster on a flat conjunction
-            expression = And(tuple(part for arg in expression.args for part in conjuncts(arg)))
-    elif isinstance(expression, And | Or):
-        expression = type(expression)(tuple(map(_rewrite_leaf, expression.args)))
-    else:
-        expression = _rewrite_leaf(expression)
-    return replace(subscription, expression=expression)
+from tocsin.schemas.traits import Evaluation, Reads
 
 
 def can_flatten(leaf: Element) -> bool:
@@ -60,82 +39,89 @@ def can_flatten(leaf: Element) -> bool:
 
     That excludes ``*``, tests of the structure of ``@``, and paths that may lie outside of a record's value.
     """
-    for part, name in _list_names(leaf.where):
-        reads_structure = part.traits.reads is Reads.STRUCTURE
-        if (name == SELF and reads_structure) or count_path(name) == SELF or fields_prefix(name) is not None:
-            return False
-    return not leaf.attribute.startswith("$")
+    return _Names.of(leaf).can_flatten
 
 
-def _rewrite_leaf(leaf: Expression) -> Expression:
-    """Rewrite a leaf of the modes relaxed and threshold, which must remain one leaf with the same weight."""
-    return AtLeast(1, (_rewrite(leaf),), leaf.weight) if isinstance(leaf, Element) else _rewrite(leaf)
+def flatten_elements(expression: Expression) -> Expression:
+    """Return an equivalent expression in which every ``element`` that `can_flatten` accepts is rewritten.
+
+    The expression must be a leaf or lie inside one. Validation limits the depth of those, so this can recurse.
+    """
+    if type(expression) is Element:
+        names = _Names.of(expression)
+        if not names.can_flatten:
+            return expression
+        return Not(Not(And(tuple(_flatten(expression, names.reads_self)))))  # nothing under a NOT scores
+    if type(expression) is Not:
+        return Not(flatten_elements(expression.arg))
+    if type(expression) is And or type(expression) is Or or type(expression) is AtLeast:
+        return replace(expression, args=tuple(map(flatten_elements, expression.args)))
+    return expression
 
 
-def _rewrite(expression: Expression) -> Expression:
-    """Recurse only into leaves, since validation limits their depth."""
-    results: list[Expression] = []
-    for node in reversed(flat_tree(expression).nodes):
-        if isinstance(node, And | Or):
-            results.append(type(node)(tuple([results.pop() for _ in node.args])))
-        elif isinstance(node, Not):
-            results.append(Not(results.pop()))
-        elif isinstance(node, AtLeast):
-            results.append(replace(node, args=tuple(map(_rewrite, node.args))))
-        elif isinstance(node, Element) and can_flatten(node):
-            results.append(And(tuple([Not(Not(part)) for part in _flatten(node)])))  # nothing under a NOT scores
-        else:
-            results.append(node)
-    return results.pop()
+class _Names(NamedTuple):
+    """What the names in an element's condition allow, and whether ``@`` is among them."""
+
+    can_flatten: bool
+    reads_self: bool
+
+    @classmethod
+    def of(cls, leaf: Element) -> _Names:
+        reads_self = False
+        for test in iterate_tests(leaf.where):
+            for attribute in inputs_of(test).values():
+                if attribute == SELF and test.traits.reads is Reads.STRUCTURE:
+                    return cls(False, True)
+                name = attribute if type(attribute) is str else base_attribute(attribute)
+                if is_computed(name) and (count_path(name) == SELF or fields_prefix(name) is not None):
+                    return cls(False, True)
+                reads_self |= name == SELF
+        return cls(not leaf.attribute.startswith("$"), reads_self)
 
 
-def _flatten(leaf: Element) -> list[Expression]:
+def _flatten(leaf: Element, reads_self: bool) -> list[Expression]:
     """Return the conjuncts of a rewritten leaf. All but the last hold whenever the leaf does."""
     path = leaf.attribute
     implied: list[Expression] = []
     rest: list[Expression] = [Exists(sole_name(path))]
-    if any(name == SELF for _, name in _list_names(leaf.where)):
+    if reads_self:
         rest.append(NotExists(f"{path}.{SELF}"))
     for part in conjuncts(leaf.where):
         renamed = _rename(part, path)
         if _is_monotone(part):
             implied.append(renamed)
-        elif isinstance(renamed, Element) and can_flatten(renamed):
-            implied += _flatten(renamed)
+        elif type(renamed) is Element and (names := _Names.of(renamed)).can_flatten:
+            implied += _flatten(renamed, names.reads_self)
             rest.append(implied.pop())
         else:
-            rest.append(_rewrite(renamed))
+            rest.append(flatten_elements(renamed))
     return [*implied, Or((And(tuple(rest)) if rest[1:] else rest[0], leaf))]
 
 
-def _is_monotone(part: Expression) -> bool:
+def _is_monotone(part: Any) -> bool:
     """Return whether a condition that holds for one element also holds for the values of all elements together."""
-    if isinstance(part, And | Or):
+    if type(part) is And or type(part) is Or:
         return all(map(_is_monotone, part.args))
-    if isinstance(part, Not | RecordLeaf) or not part.traits.is_monotone:  # a record leaf is too costly to repeat
+    if type(part) is Not or not part.traits.is_monotone:
+        return False
+    if part.traits.evaluation is Evaluation.SIDE_INDEX:  # too costly to repeat
         return False
     name = base_attribute(part.attribute)
     return name != SELF and not is_computed(name)
 
 
-def _list_names(condition: Expression) -> Iterator[tuple[Leaf, str]]:
-    """Yield each leaf that reads the element itself, once with each of its base attributes."""
-    for leaf in iterate_tests(condition):
-        for attribute in inputs_of(leaf).values():
-            yield leaf, base_attribute(attribute)
-
-
-def _rename(node: Expression, path: str) -> Expression:
+def _rename(node: Any, path: str) -> Expression:
     """Make the names of a condition relative to the record instead of the element."""
-    if isinstance(node, And | Or | AtLeast):
+    if type(node) is And or type(node) is Or or type(node) is AtLeast:
         return replace(node, args=tuple([_rename(arg, path) for arg in node.args]))
-    if isinstance(node, Not):
+    if type(node) is Not:
         return Not(_rename(node.arg, path))
-    names: dict[str, Any] = {field: _qualify(attribute, path) for field, attribute in inputs_of(node).items()}
-    return replace(node, **names)
+    names = {field: _qualify(attribute, path) for field, attribute in inputs_of(node).items()}
+    renamed: Expression = replace(node, **names)
+    return renamed
 
 
 def _qualify(attribute: Attribute, path: str) -> Attribute:
-    if isinstance(attribute, Derive):
-        return replace(attribute, of=_qualify(attribute.of, path))
-    return path if attribute == SELF else f"{path}.{attribute}"
+    if isinstance(attribute, str):
+        return path if attribute == SELF else f"{path}.{attribute}"
+    return replace(attribute, of=_qualify(attribute.of, path))

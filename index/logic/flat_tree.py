@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple, TypeGuard
+from typing import Any, NamedTuple, TypeGuard
 
 from tocsin.schemas.expression import And, AtLeast, Expression, Leaf, Not, Or
+
+_WITH_ARGUMENTS = frozenset((And, Or, AtLeast))
 
 
 class FlatTree(NamedTuple):
@@ -42,11 +44,11 @@ def flat_tree(expression: Expression) -> FlatTree:
 
 def iterate_tests(expression: Expression) -> Iterator[Leaf]:
     """Yield the leaves that read the event, in no particular order. For an ``at_least``, those are in its arguments."""
-    pending = [expression]
+    pending: list[Any] = [expression]
     for node in pending:
-        if isinstance(node, And | Or | AtLeast):
+        if type(node) in _WITH_ARGUMENTS:
             pending += node.args
-        elif isinstance(node, Not):
+        elif type(node) is Not:
             pending.append(node.arg)
         else:
             yield node

@@ -112,7 +112,7 @@ def is_plain_leaf(leaf: Expression) -> TypeGuard[PlainLeaf]:
     """Return whether a leaf is already in normal form, and remains so when ANDed with leaves over other attributes."""
     kind = type(leaf)
     if kind is Range:
-        plain = leaf.type is None and leaf.weight is None and not _is_empty(leaf)  # type: ignore[union-attr, arg-type]
+        plain = leaf.type is None and leaf.weight is None and not is_empty_range(leaf)  # type: ignore[union-attr, arg-type]
         plain = plain and (type(leaf.attribute) is str or reduce_leaf(leaf) is leaf)  # type: ignore[union-attr]
     elif kind is NotIn:
         plain = not leaf.strong  # type: ignore[union-attr]
@@ -132,7 +132,7 @@ class LeafKeys:
         return self._normaliser.key(leaf)
 
 
-def _is_empty(leaf: Range) -> bool:
+def is_empty_range(leaf: Range) -> bool:
     """Return whether the bounds admit no value. Mixed-type bounds, which validation rejects, give False."""
     low = leaf.ge if leaf.gt is None else leaf.gt
     high = leaf.le if leaf.lt is None else leaf.lt
@@ -275,7 +275,7 @@ class _Normaliser:
             case Contains(attribute, text):
                 return self._test(Contains(attribute, text), attribute, text, negated)
             case Range(attribute, gt, ge, lt, le):
-                if _is_empty(leaf):
+                if is_empty_range(leaf):
                     return TRUE_SUBTREE if negated else FALSE_SUBTREE
                 return self._test(Range(attribute, gt, ge, lt, le), attribute, (gt, ge, lt, le), negated)
         raise TypeError(f"{type(leaf).__name__} is not a leaf that can be normalised")

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
+from tocsin.index.logic.flat_tree import conjuncts
 from tocsin.index.logic.keyword_reduction import keyword_parts
 from tocsin.index.logic.normal_form import can_score, normalise, normalise_unscored
-from tocsin.index.logic.reduction import reduce_leaf
 from tocsin.schemas.expression import And, Expression, In, Keywords, Or
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.values import Value, ValueKey, value_key
@@ -44,40 +45,37 @@ def weighted_leaves(subscription: Subscription) -> list[WeightedLeaf]:
     """Return the leaves with non-zero weight of a subscription in mode ``relaxed`` or ``threshold``."""
     expression = subscription.expression
     leaves = expression.args if isinstance(expression, And | Or) else (expression,)
-    return [found for leaf in leaves for found in _weighted_parts(leaf, subscription.mode)]
+    parts = (part for leaf in leaves for part in weighted_parts(leaf, subscription.mode))
+    return [WeightedLeaf(normalise(part.node, decides=False), part.weight) for part in parts]
 
 
-def _weighted_parts(leaf: Expression, mode: str) -> list[WeightedLeaf]:
-    """Return the weighted leaves of a predicate. The keywords of ``has any`` add up only in mode ``relaxed``."""
-    if isinstance(leaf, Keywords) and leaf.any is not None:
-        parts = [part for p in keyword_parts(leaf) if (part := _weighted_keywords(p.scored)) is not None]
-        return parts if mode == "relaxed" or len(parts) < 2 else [WeightedLeaf(Or(tuple(p.node for p in parts)), None)]
-    found = _weighted_keywords(reduce_leaf(leaf)) if isinstance(leaf, Keywords) else _weighted(leaf)
-    return [] if found is None else [found]
+def weighted_parts(leaf: Expression, mode: str) -> list[WeightedLeaf]:
+    """Return the weighted leaves of a predicate, not normalised. Keywords of ``has any`` add up only when relaxed."""
+    if isinstance(leaf, In):
+        return _weighted_values(leaf)
+    if not isinstance(leaf, Keywords):
+        weight = getattr(leaf, "weight", None)
+        return [] if weight == 0 else [WeightedLeaf(leaf, 1.0 if weight is None else weight)]
+    scored = [part.scored for part in keyword_parts(leaf)]
+    if leaf.all is not None:
+        return _weighted_conjunction([arg for node in scored for arg in conjuncts(node)])
+    parts = [part for node in scored for part in _weighted_conjunction(conjuncts(node))]
+    return parts if mode == "relaxed" or len(parts) < 2 else [WeightedLeaf(Or(tuple(p.node for p in parts)), None)]
 
 
-def _weighted_keywords(plainer: Expression) -> WeightedLeaf | None:
-    if isinstance(plainer, In):
-        return _weighted(plainer)
-    node = normalise(plainer, decides=False)
-    args = node.args if isinstance(node, And | Or) else (node,)
-    return WeightedLeaf(node, None) if any(map(can_score, args)) else None
+def _weighted_conjunction(args: Sequence[Expression]) -> list[WeightedLeaf]:
+    if len(args) == 1 and isinstance(args[0], In):
+        return _weighted_values(args[0])
+    return [WeightedLeaf(And(tuple(args)), None)] if any(map(can_score, args)) else []
 
 
-def _weighted(leaf: Expression) -> WeightedLeaf | None:
-    """Return a leaf with its weight, or None if that is zero. A repeated value of an ``in`` keeps its first weight."""
-    plainer = reduce_leaf(leaf)
-    if isinstance(plainer, In) and isinstance(leaf, In):
-        weights = plainer.weights or (1.0,) * len(plainer.values)
-        first: dict[ValueKey, tuple[Value, float]] = {}
-        for value, value_weight in zip(plainer.values, weights, strict=True):
-            first.setdefault(value_key(value), (value, value_weight))
-        kept = [(value, value_weight) for value, value_weight in first.values() if value_weight]
-        if not kept:
-            return None
-        values, given = zip(*kept, strict=True)
-        return WeightedLeaf(In(plainer.attribute, values, given), None)
-    weight = getattr(leaf, "weight", None)
-    if weight == 0:
-        return None
-    return WeightedLeaf(normalise(leaf, decides=False), 1.0 if weight is None else weight)
+def _weighted_values(leaf: In) -> list[WeightedLeaf]:
+    """Return the leaf without the values whose weight is zero, if any are left. A value keeps its first weight."""
+    first: dict[ValueKey, tuple[Value, float]] = {}
+    for value, weight in zip(leaf.values, leaf.weights or (1.0,) * len(leaf.values), strict=True):
+        first.setdefault(value_key(value), (value, weight))
+    kept = [(value, weight) for value, weight in first.values() if weight]
+    if not kept:
+        return []
+    values, weights = zip(*kept, strict=True)
+    return [WeightedLeaf(In(leaf.attribute, values, weights), None)]

@@ -14,12 +14,15 @@ import numpy as np
 from tocsin.index.block.compiler.clauses import Clauses
 from tocsin.index.block.compiler.leaves import LeafTable
 from tocsin.index.block.compiler.literals import LiteralTable
-from tocsin.index.block.compiler.programs import MAX_COPIES, NO_SCORE, Compiler, Fragment, Program, leaf_words
+from tocsin.index.block.compiler.programs import MAX_COPIES, NO_SCORE, Compiler, Fragment, Program
+from tocsin.index.block.compiler.score_trees import ScoreCompiler, ScoreProgram
 from tocsin.index.block.format.layout import (
+    ADD,
     MATCH_ALL,
     NO_LEAF,
     SUM,
     TAIL_LIMIT,
+    THRESHOLD,
     Bools,
     Float64s,
     Int32s,
@@ -92,19 +95,19 @@ class PartTable(NamedTuple):
     @classmethod
     def of(cls, literals: LiteralTable, trees: Sequence[Fragment]) -> PartTable:
         """Concatenate the code of the literals and the subtrees."""
-        lengths = chain(np.diff(literals.code_start), (len(tree.code) for tree in trees))
+        lengths = np.append(np.diff(literals.code_start), np.fromiter((len(tree.code) for tree in trees), np.int64))
         code = np.fromiter(chain.from_iterable(tree.code for tree in trees), np.int32)
         return cls(
             np.append(literals.probability, [tree.probability for tree in trees]),
             np.append(literals.row, np.array([tree.row for tree in trees], np.int32)),
             np.append(np.repeat(literals.exact, 2), np.ones(len(trees), np.bool_)),
-            starts_of(lengths, len(literals.row) + len(trees)),
+            np.append(0, np.cumsum(lengths)),
             np.append(literals.code, code),
         )
 
 
 class Programs(NamedTuple):
-    """All compiled clauses in columnar form; see `tocsin.index.block.compiler.programs.Program` for the meanings.
+    """All compiled clauses in columnar form; see `Program` and `ScoreProgram` for the meanings.
 
     Attributes
     ----------
@@ -145,25 +148,29 @@ class Programs(NamedTuple):
     score_depth: int
 
 
-def compile_clauses(clauses: Clauses, compiler: Compiler, literals: LiteralTable, leaves: LeafTable) -> Programs:
-    """Compile all clauses: flat ones with kernels, and trees with ``compiler``."""
+def compile_clauses(
+    clauses: Clauses, compiler: Compiler, scorer: ScoreCompiler, literals: LiteralTable, leaves: LeafTable
+) -> Programs:
+    """Compile all clauses: flat ones with kernels, and trees with ``compiler`` and ``scorer``."""
     trees = np.fromiter(clauses.trees, np.int64, len(clauses.trees))
     others = [compiler.compile(clause) for clause in clauses.trees.values()]
+    scores = [scorer.compile(clause) for clause in clauses.trees.values()]
     sorted_literals, plan = _by_probability(clauses, literals), Plan.of(len(clauses.ordinal))
     plan_clauses(sorted_literals, literals.access_start, literals.has_row, literals.exact, leaves, plan)
     plan.simple[trees] = False
-    for row, member in enumerate(("access", "parts", "score")):
-        plan.lengths[row, trees] = [len(getattr(other, member)) for other in others]
-    programs = _allocate(plan, literals, others)
+    plan.lengths[0, trees] = [len(other.access) for other in others]
+    plan.lengths[1, trees] = [len(other.parts) for other in others]
+    plan.lengths[2, trees] = [len(score.code) for score in scores]
+    programs = _allocate(plan, literals, others, scores)
     is_flat = np.ones(len(clauses.ordinal), np.bool_)
     is_flat[trees] = False
     fill_parts(is_flat, sorted_literals, plan.chosen, literals.access_start, literals.access, programs)
     fill_scores(clauses.start, clauses.leaf, leaves, programs)
-    _place_trees(trees, others, len(literals.row), programs)
+    _place_trees(trees, others, scores, len(literals.row), programs)
     return programs
 
 
-def _allocate(plan: Plan, literals: LiteralTable, trees: Sequence[Program]) -> Programs:
+def _allocate(plan: Plan, literals: LiteralTable, trees: Sequence[Program], scores: Sequence[ScoreProgram]) -> Programs:
     """Allocate `Programs` with the planned sizes and fill in the defaults."""
     count = len(plan.chosen)
     access_start, part_start, score_start = (starts_of(row, count) for row in plan.lengths)
@@ -186,7 +193,7 @@ def _allocate(plan: Plan, literals: LiteralTable, trees: Sequence[Program]) -> P
         names_leaf=np.ones(len(score), np.bool_),
         parts=PartTable.of(literals, compiled),
         depth=max((part.depth for tree in trees for part in tree.parts), default=0),
-        score_depth=max((tree.score_depth for tree in trees), default=0),
+        score_depth=max((own.depth for own in scores), default=0),
     )
 
 
@@ -201,7 +208,9 @@ def _by_probability(clauses: Clauses, literals: LiteralTable) -> Literals:
     return Literals(clauses.start, sorted_literals.literal[order], sorted_literals.leaf[order])
 
 
-def _place_trees(trees: Int64s, others: Sequence[Program], literals: int, programs: Programs) -> None:
+def _place_trees(
+    trees: Int64s, others: Sequence[Program], scores: Sequence[ScoreProgram], literals: int, programs: Programs
+) -> None:
     """Copy the programs of tree clauses into the columns. Their subtrees are numbered from ``literals`` on."""
 
     def positions(start: Int64s) -> Int64s:
@@ -212,13 +221,12 @@ def _place_trees(trees: Int64s, others: Sequence[Program], literals: int, progra
     branches = part_ids < 0
     part_ids[branches] = literals + np.arange(int(branches.sum()))
     programs.part[positions(programs.part_start)] = part_ids
-    words = positions(programs.score_start)
-    programs.score[words] = _flat(other.score for other in others)
-    programs.names_leaf[words] = _flat(leaf_words(other) for other in others)
-    programs.bound[trees] = [other.bound for other in others]
-    programs.scoring[trees] = [other.scoring for other in others]
-    programs.fixed[trees] = [other.fixed for other in others]
-    programs.varying[trees] = [other.varying for other in others]
+    programs.score[positions(programs.score_start)] = _flat(score.code for score in scores)
+    programs.bound[trees] = [score.bound for score in scores]
+    programs.scoring[trees] = [score.kind for score in scores]
+    programs.fixed[trees] = [score.fixed for score in scores]
+    programs.varying[trees] = [score.varying for score in scores]
+    mark_leaves(trees, programs)
 
 
 def _flat(lists: Iterable[Iterable[int]]) -> Int32s:
@@ -317,3 +325,20 @@ def fill_scores(start, leaf, leaves, programs):  # type: ignore[no-untyped-def]
                         programs.fixed[clause] += leaves.score[leaf[i]]
                     else:
                         programs.varying[clause] += 1
+
+
+@kernel
+def mark_leaves(trees, programs):  # type: ignore[no-untyped-def]
+    """Set ``names_leaf`` for the score programs of the clauses ``trees`` (int64). A `SUM` has only leaves."""
+    for clause in trees:
+        if programs.scoring[clause] == SUM:
+            continue
+        start, stop = programs.score_start[clause], programs.score_start[clause + 1]
+        for place in range(start, stop):
+            programs.names_leaf[place] = False
+        place = start + (4 if programs.scoring[clause] == THRESHOLD else 0)
+        while place < stop:
+            word = programs.score[place]
+            if word >= 0:
+                programs.names_leaf[place + 1] = programs.score[place + 1] >= 0
+            place += 2 if word >= 0 else 3 if word == ADD else 1

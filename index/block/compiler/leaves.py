@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from tocsin.index.block.format.layout import Bools, Float64s, Int32s, Int64s
 from tocsin.index.block.predicates.predicate_ids import Arrays
@@ -15,7 +16,7 @@ from tocsin.index.columns.slices import starts_of
 from tocsin.schemas.values import SCORE_SCALE
 
 
-class Leaf(NamedTuple):
+class Leaf(Struct, frozen=True, gc=False):
     """A list of values that contributes to the score.
 
     Attributes
@@ -49,43 +50,36 @@ class LeafTable(NamedTuple):
         int64: the fixed-point score for a plain event. Valid only for uniform leaves.
     bound
         int64: as in `Leaf`.
-    shared
-        bool: whether the leaf is unweighted, and thus shared by all uses of its list.
-    weights_id
-        int64: -1 for uniform leaves; otherwise equal for leaves with the same terms and weights.
     """
 
     uniform: Bools
     weight: Float64s
     score: Int64s
     bound: Int64s
-    shared: Bools
-    weights_id: Int64s
 
 
 class Leaves:
-    """Numbers scoring leaves in order of first use. All unweighted uses of a list share one leaf."""
+    """Numbers scoring leaves in order of first use. All uses of a list with the same weights share one leaf."""
 
     def __init__(self) -> None:
         self.items: list[Leaf] = []
-        self._unweighted: dict[int, int] = {}
+        self._numbers: dict[tuple[int, object], int] = {}
 
     def add(self, values: ValueList, weights: tuple[float, ...] | None) -> int:
         """Return the number of a leaf. A value that is listed twice keeps its first weight."""
         if weights is None:
-            result = self._unweighted.get(values.predicate)
-            if result is None:
-                result = self._unweighted[values.predicate] = len(self.items)
-                self.items.append(Leaf(values, (1.0,) * len(values.terms), 1.0, SCORE_SCALE))
-            return result
-        distinct = weights if len(values.places) == len(weights) else tuple(weights[pos] for pos in values.places)
+            distinct = (1.0,) * len(values.terms)
+        else:
+            distinct = weights if len(values.places) == len(weights) else tuple([weights[i] for i in values.places])
         first = distinct[0] if distinct else 0.0
-        uniform = distinct.count(first) == len(distinct)
-        largest = first if uniform else max(distinct)
-        self.items.append(
-            Leaf(values, distinct, first if uniform else None, math.ceil(max(0.0, largest) * SCORE_SCALE))
-        )
-        return len(self.items) - 1
+        is_uniform = distinct.count(first) == len(distinct)
+        key = (values.predicate, first if is_uniform else frozenset(zip(values.terms, distinct, strict=True)))
+        number = self._numbers.get(key)
+        if number is None:
+            number = self._numbers[key] = len(self.items)
+            bound = math.ceil(max(0.0, first, *distinct) * SCORE_SCALE)
+            self.items.append(Leaf(values, distinct, first if is_uniform else None, bound))
+        return number
 
     def multi_value_lists(self) -> set[int]:
         """Return the predicates of the leaves that list more than one value."""
@@ -96,15 +90,11 @@ class Leaves:
         count = len(self.items)
         uniform = np.fromiter((leaf.weight is not None for leaf in self.items), np.bool_, count)
         weight = np.fromiter((leaf.weight or 0.0 for leaf in self.items), np.float64, count)
-        shared = np.zeros(count, np.bool_)
-        shared[list(self._unweighted.values())] = True
         return LeafTable(
             uniform,
             weight,
             np.rint(weight * SCORE_SCALE).astype(np.int64),
             np.fromiter((leaf.bound for leaf in self.items), np.int64, count),
-            shared,
-            np.fromiter(self._weight_ids(), np.int64, count),
         )
 
     def attributes(self, term_attribute: Int32s) -> Int32s:
@@ -113,14 +103,6 @@ class Leaves:
             (leaf.values.terms[0] if leaf.weights else -1 for leaf in self.items), np.int64, len(self.items)
         )
         return np.where(first < 0, np.int32(-1), np.append(term_attribute, np.int32(-1))[first])
-
-    def _weight_ids(self) -> Iterator[int]:
-        seen: dict[tuple[tuple[int, float], ...], int] = {}
-        for leaf in self.items:
-            if leaf.weight is None:
-                yield seen.setdefault(tuple(sorted(zip(leaf.values.terms, leaf.weights, strict=True))), len(seen))
-            else:
-                yield -1
 
     def arrays(self, chosen: Iterable[int], ordinals: Int32s) -> Arrays:
         """Return the stored arrays of the chosen leaves, with each leaf's terms sorted by ordinal."""

@@ -2,40 +2,58 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
 
-from tocsin.index.block.predicates.vocabulary import Literal
+from msgspec import Struct
+
+from tocsin.index.block.format.layout import NO_LEAF
+from tocsin.index.block.predicates.vocabulary import ALWAYS, NEVER, Literal
 
 
-class LiteralNode(NamedTuple):
+class LiteralNode(Struct, frozen=True, gc=False):
     """A literal and its scoring leaf, or NO_LEAF."""
 
     literal: Literal
-    leaf: int
+    leaf: int = NO_LEAF
+
+    @property
+    def scores(self) -> bool:
+        """Whether it has a scoring leaf."""
+        return self.leaf != NO_LEAF
 
 
-class Constant(NamedTuple):
+class Constant(Struct, frozen=True, gc=False):
     """A fixed-point score that is added to a branch. It occurs only in score trees, never in match programs."""
 
     score: int
 
 
-@dataclass(slots=True)
-class Branch:
-    """An AND or an OR. Its arguments are literals and branches of the other kind."""
+class Branch(Struct, frozen=True, eq=False, gc=False):
+    """An AND or an OR, and whether anything in it scores. Branches are compared by identity.
+
+    In a match program, its arguments are literals and branches of the other kind.
+    """
 
     conjunction: bool
-    args: list[Node]
+    args: tuple[Node, ...]
     scores: bool
 
 
-Node: TypeAlias = LiteralNode | Branch | Constant
+Test: TypeAlias = LiteralNode | Branch
+Node: TypeAlias = Test | Constant
+
+TRUE, FALSE = LiteralNode(ALWAYS), LiteralNode(NEVER)
 
 
 def postorder(root: Branch) -> list[Branch]:
-    """Return the branches of a tree, children before their parents."""
-    result = [root]
-    for branch in result:
-        result += [arg for arg in branch.args if isinstance(arg, Branch)]
-    return result[::-1]
+    """Return the branches of a tree, each after its arguments, which come from right to left.
+
+    A stack of their results thus pops in the order of the arguments.
+    """
+    found, pending = [], [root]
+    while pending:
+        found.append(branch := pending.pop())
+        for arg in branch.args[::-1]:
+            if type(arg) is Branch:
+                pending.append(arg)
+    return found[::-1]

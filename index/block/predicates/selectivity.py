@@ -78,7 +78,7 @@ class SelectivityEstimator:
         self._test_counts = Counter(
             (type(p), p.attribute)
             for p in vocabulary.predicates
-            if isinstance(p, MatchesPattern | ContainsText) or (isinstance(p, InRange) and _is_band(p))
+            if type(p) is MatchesPattern or type(p) is ContainsText or (type(p) is InRange and _is_band(p))
         )
         self._time = vocabulary.attributes.get(TIME_ATTRIBUTE)
         self._ranges = ranges
@@ -100,19 +100,18 @@ class SelectivityEstimator:
 
     def _prior(self, predicate: Term | OneOf | Outside | MatchesPattern | ContainsText | Present | InRange) -> float:
         """Estimate from the subscriptions alone, assuming that an attribute's terms are equally frequent."""
-        if isinstance(predicate, Term):
+        if type(predicate) is Term:
             return 1 / (self._term_counts[predicate.attribute] + 1)
+        if type(predicate) is InRange:
+            is_band = _is_band(predicate)
+            smallest = min(SMALLEST_BAND, self._share_of_hits(predicate)) if is_band else SMALLEST_RANGE
+            return max(smallest, self._ranges.share(predicate))
         if isinstance(predicate, OneOf):
             return len(predicate.terms) / (self._term_counts[predicate.attribute] + 1)
-        if isinstance(predicate, Present):
-            return PRESENT
-        if isinstance(predicate, MatchesPattern | ContainsText):
+        if isinstance(predicate, (ContainsText, MatchesPattern)):
             is_short = isinstance(predicate, ContainsText) and len(predicate.text) <= SHORT_TEXT
             return STRING_TEST if is_short else min(STRING_TEST, self._share_of_hits(predicate))
-        if isinstance(predicate, Outside):
-            return 1 - 1 / (self._term_counts[predicate.attribute] + 1)
-        smallest = min(SMALLEST_BAND, self._share_of_hits(predicate)) if _is_band(predicate) else SMALLEST_RANGE
-        return max(smallest, self._ranges.share(predicate))
+        return PRESENT if isinstance(predicate, Present) else 1 - 1 / (self._term_counts[predicate.attribute] + 1)
 
     def _share_of_hits(self, predicate: MatchesPattern | ContainsText | InRange) -> float:
         return HITS_PER_VALUE / self._test_counts[type(predicate), predicate.attribute]

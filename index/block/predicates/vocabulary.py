@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
 
 import msgspec
 
@@ -12,68 +12,66 @@ from tocsin.schemas.expression import (
     Attribute,
     Contains,
     Exists,
-    Expression,
+    Leaf,
     Matches,
-    Not,
     NotExists,
     NotIn,
     Range,
     RecordLeaf,
     Within,
 )
+from tocsin.schemas.traits import Evaluation
 from tocsin.schemas.values import Number, Value, value_key
 
+_encode = msgspec.msgpack.Encoder().encode
 
-class Everything(NamedTuple):
+
+class Everything(msgspec.Struct, frozen=True, gc=False):
     """The predicate that is true for every event."""
 
 
-class Term(NamedTuple):
+class Term(msgspec.Struct, frozen=True, gc=False):
     """Some value of the attribute equals the term."""
 
     attribute: int
     term: int
 
 
-class OneOf(NamedTuple):
+class OneOf(msgspec.Struct, frozen=True, gc=False):
     """Some value of the attribute is among the terms, which are ascending. A single term is a `Term` instead."""
 
     attribute: int
     terms: tuple[int, ...]
 
 
-class Outside(NamedTuple):
+class Outside(msgspec.Struct, frozen=True, gc=False):
     """Some value of the attribute is not among the terms, which are ascending."""
 
     attribute: int
     terms: tuple[int, ...]
-    kind: str = "outside"
-    """Named tuples compare by value, so this field keeps the predicate distinct from a `OneOf`."""
 
 
-class MatchesPattern(NamedTuple):
+class MatchesPattern(msgspec.Struct, frozen=True, gc=False):
     """Some string value of the attribute matches the regular expression in full."""
 
     attribute: int
     pattern: str
 
 
-class ContainsText(NamedTuple):
+class ContainsText(msgspec.Struct, frozen=True, gc=False):
     """Some string value of the attribute contains the text, which is not empty."""
 
     attribute: int
     text: str
-    kind: str = "holds"
-    """Keeps the predicate distinct from a `MatchesPattern`."""
 
 
-class Present(NamedTuple):
+class Present(msgspec.Struct, frozen=True, gc=False):
     """The attribute has a value."""
 
     attribute: int
 
 
-class InRange(NamedTuple):
+class InRange(msgspec.Struct, frozen=True, gc=False):
     """Some value of the attribute is within the bounds, which are either all strings or all numbers."""
 
     attribute: int
@@ -84,9 +82,9 @@ class InRange(NamedTuple):
     le: str | Number | None
 
     @property
-    def bounds(self) -> tuple[str | Number, ...]:
+    def bounds(self) -> list[str | Number]:
         """The bounds that are not None."""
-        return tuple(b for b in (self.gt, self.ge, self.lt, self.le) if b is not None)
+        return [bound for bound in (self.gt, self.ge, self.lt, self.le) if bound is not None]
 
 
 Predicate: TypeAlias = Everything | Term | OneOf | Outside | MatchesPattern | ContainsText | Present | InRange
@@ -98,7 +96,7 @@ ALWAYS: Literal = 0
 NEVER: Literal = 1
 
 
-class ValueList(NamedTuple):
+class ValueList(msgspec.Struct, frozen=True, gc=False):
     """An interned list of values: its predicate and its distinct terms. ``terms[i]`` came from value ``places[i]``."""
 
     predicate: int
@@ -127,17 +125,23 @@ class Vocabulary:
         self.predicates: dict[Predicate, int] = {Everything(): 0}
         self.record_leaves: dict[int, RecordLeaf] = {}
         self._record_predicates: dict[bytes, int] = {}
-        self._lists: dict[tuple[str, tuple[Value, ...], tuple[type, ...]], ValueList] = {}
+        self._lists: dict[tuple[object, ...], ValueList] = {}
+        self._derived: dict[bytes, int] = {}
 
-    def literal(self, leaf: Expression) -> Literal:
-        """Return the literal for a leaf in normal form. For an ``in`` leaf, use `listed`."""
+    def literal(self, leaf: Leaf) -> Literal:
+        """Return the literal for a leaf that `tocsin.index.logic.reduction` leaves as it is.
+
+        The literals of ``within`` and of a strong ``not_in`` do not test that the attribute is present.
+        """
+        if type(leaf) is Range:
+            return self.range(leaf)
+        if leaf.traits.evaluation is Evaluation.SIDE_INDEX:
+            return self._record_predicate(leaf) << 1  # type: ignore[arg-type]
         match leaf:
-            case Not(arg):
-                return self.literal(arg) ^ 1
+            case Contains(attribute, text):
+                return self._predicate(ContainsText(self._attribute(attribute), text)) << 1
             case NotIn(attribute, values):
                 return self.listed(attribute, values).predicate << 1 | 1
-            case Range():
-                return self.range(leaf)
             case Exists(attribute):
                 return self._predicate(Present(self._attribute(attribute))) << 1
             case NotExists(attribute):
@@ -147,34 +151,31 @@ class Vocabulary:
                 return self._predicate(Outside(self._attribute(attribute), tuple(sorted(terms)))) << 1 | 1
             case Matches(attribute, pattern):
                 return self._predicate(MatchesPattern(self._attribute(attribute), pattern)) << 1
-            case Contains(attribute, text):
-                return self._predicate(ContainsText(self._attribute(attribute), text)) << 1
-        if isinstance(leaf, RecordLeaf):
-            return self._record_predicate(leaf) << 1
-        raise TypeError(f"{type(leaf).__name__} is not a leaf in normal form")
+        raise TypeError(f"{type(leaf).__name__} is not a basic leaf")
 
     def _record_predicate(self, leaf: RecordLeaf) -> int:
         """Intern a record leaf as a term of a reserved attribute; `tocsin.index.block.side_indexes` sets its mask."""
-        key = msgspec.msgpack.encode(leaf)
+        if leaf.weight is not None:
+            leaf = msgspec.structs.replace(leaf, weight=None)
+        key = _encode(leaf)
         predicate = self._record_predicates.get(key)
         if predicate is None:
-            term = self._list(f"\0{leaf.__struct_config__.tag}", (len(self.record_leaves),))
+            term = self._list(self._attribute(f"\0{leaf.__struct_config__.tag}"), (len(self.record_leaves),))
             predicate = self._record_predicates[key] = term.predicate
             self.record_leaves[predicate] = leaf
         return predicate
 
     def listed(self, attribute: Attribute, values: tuple[Value, ...]) -> ValueList:
         """Intern a list of values. The cache key includes their types, because ``1 == True`` in Python."""
-        name = attribute_name(attribute)
-        key = (name, values, tuple(map(type, values)))
+        number = self._attribute(attribute)
+        key = (number, values, *map(type, values))
         result = self._lists.get(key)
         if result is None:
-            result = self._lists[key] = self._list(name, values)
+            result = self._lists[key] = self._list(number, values)
         return result
 
-    def _list(self, name: str, values: Sequence[Value]) -> ValueList:
+    def _list(self, attribute: int, values: Sequence[Value]) -> ValueList:
         """Intern the values except NaN, which equals nothing. A list with no other values is never true."""
-        attribute = self._attribute(name)
         terms = self.terms
         positions: dict[int, int] = {}
         for pos, value in enumerate(values):
@@ -191,19 +192,27 @@ class Vocabulary:
         A range with a NaN bound, with both string and numeric bounds, or without bounds is never true. Validation
         rejects such ranges before they get here.
         """
-        given = [bound for bound in (leaf.gt, leaf.ge, leaf.lt, leaf.le) if bound is not None]
-        texts = [isinstance(bound, str) for bound in given]
-        if not given or any(bound != bound for bound in given) or len(set(texts)) > 1:
+        low = leaf.ge if leaf.gt is None else leaf.gt
+        high = leaf.le if leaf.lt is None else leaf.lt
+        is_text = isinstance(high if low is None else low, str)
+        if low != low or high != high or (low is None if high is None else isinstance(high, str) != is_text):
             return NEVER
-        attribute = self._attribute(leaf.attribute)
-        return self._predicate(InRange(attribute, texts[0], leaf.gt, leaf.ge, leaf.lt, leaf.le)) << 1
+        return (
+            self._predicate(InRange(self._attribute(leaf.attribute), is_text, leaf.gt, leaf.ge, leaf.lt, leaf.le)) << 1
+        )
 
     def inside(self, range_: InRange) -> int:
         """Intern a range that the builder creates itself, such as a bucket; return its number."""
         return self._predicate(range_)
 
     def _attribute(self, attribute: Attribute) -> int:
-        return self.attributes.setdefault(attribute_name(attribute), len(self.attributes))
+        if isinstance(attribute, str):
+            return self.attributes.setdefault(attribute, len(self.attributes))
+        key = _encode(attribute)  # not the attribute itself, because Python has 1 == 1.0
+        number = self._derived.get(key)
+        if number is None:
+            number = self._derived[key] = self._attribute(attribute_name(attribute))
+        return number
 
     def _predicate(self, predicate: Predicate) -> int:
         return self.predicates.setdefault(predicate, len(self.predicates))

@@ -24,7 +24,6 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
 from tocsin.index.logic.attribute_names import sole_name
 from tocsin.index.logic.flat_elements import can_flatten
-from tocsin.index.logic.flat_tree import conjuncts
 from tocsin.index.logic.reduction import unscored_in
 from tocsin.schemas.expression import And, AtLeast, Element, Expression
 from tocsin.schemas.records import Subscription
@@ -70,7 +69,7 @@ def element_arrays(
     groups, conditions = [], []
     for leaf in leaves:
         groups.append(2 * place[leaf.attribute] + (sole_name(leaf.attribute) in attributes and can_flatten(leaf)))
-        conditions.append(And((tests[place[leaf.attribute]], *conjuncts(leaf.where))))  # flat, for the fast path
+        conditions.append(And((tests[place[leaf.attribute]], leaf.where)))
     return {"row": np.array(rows, np.int32), "group": np.array(groups, np.int32), **_nested_arrays(conditions, build)}
 
 

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from array import array
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.compiler.clauses import ClauseReader, Clauses
+from tocsin.index.block.compiler.clauses import Clauses, read_clauses
 from tocsin.index.block.compiler.conjunctions import Programs, compile_clauses
-from tocsin.index.block.compiler.leaves import LeafTable, Leaves
+from tocsin.index.block.compiler.leaves import Leaves
 from tocsin.index.block.compiler.literals import LiteralTable
-from tocsin.index.block.compiler.nodes import Branch, LiteralNode, Node, postorder
+from tocsin.index.block.compiler.node_reader import NodeReader
+from tocsin.index.block.compiler.nodes import Branch, LiteralNode, Node
 from tocsin.index.block.compiler.programs import Compiler
+from tocsin.index.block.compiler.score_trees import ScoreCompiler
 from tocsin.index.block.format.layout import Int32s, Int64s, Sizes, UInt8s
 from tocsin.index.block.predicates.predicate_ids import Arrays, PredicateTable, assign_predicate_ids
 from tocsin.index.block.predicates.range_bounds import block_maxima
@@ -43,11 +45,11 @@ def build_parts(subscriptions: Sequence[Subscription], statistics: EventStatisti
 
 
 def _build_parts(subscriptions: Sequence[Subscription], statistics: EventStatistics | None, flattens: bool) -> Arrays:
-    reader = ClauseReader(flattens)
-    all_clauses = reader.read(subscriptions)
+    reader = NodeReader(flattens)
+    all_clauses = read_clauses(subscriptions, reader)
     leaves = reader.leaves.table()
     priorities = np.array([score_term(1.0, s.priority) for s in subscriptions], np.int64)
-    clauses, lists = deduplicate_clauses(all_clauses, leaves, priorities)
+    clauses, lists = deduplicate_clauses(all_clauses, priorities)
     uses = PredicateUses.of(reader.vocabulary, clauses)
     buckets = add_buckets(reader.vocabulary, uses.intervals)
     rows = assign_predicate_ids(reader.vocabulary, uses.inline, statistics)
@@ -55,14 +57,14 @@ def _build_parts(subscriptions: Sequence[Subscription], statistics: EventStatist
     intervals = {rows.row[p]: rows.row[buckets.get(p, p)] for p in uses.intervals}
     lazy = np.arange(rows.count) >= rows.first_in
     lazy[list(eager)] = False
-    compiler = Compiler(rows, eager, intervals, reader.leaves.items)
-    programs = compile_clauses(clauses, compiler, LiteralTable.of(rows, lazy, intervals), leaves)
+    compiler, scorer = Compiler(rows, eager, intervals), ScoreCompiler(rows.row, reader.leaves.items)
+    programs = compile_clauses(clauses, compiler, scorer, LiteralTable.of(rows, lazy, intervals), leaves)
     leaf_attribute = reader.leaves.attributes(rows.arrays["term_tags"][rows.term_ordinal])
     signatures = AttributeSignatures.of(
         clauses, programs, leaves.bound, leaf_attribute, len(reader.vocabulary.attributes)
     )
     postings, general = build_postings(rows, programs, lazy, clauses.ordinal, lists, priorities, leaves, signatures)
-    scores = _scores(programs, general, clauses.ordinal[general], priorities, leaves)
+    scores = _scores(programs, general, clauses.ordinal[general], priorities)
     scores |= reader.leaves.arrays(scores.pop("chosen").tolist(), rows.term_ordinal)
     sizes = Sizes(len(subscriptions), programs.depth, programs.score_depth)
     eager_index = _eager_index(rows, np.unique(programs.access), eager)
@@ -96,36 +98,30 @@ class PredicateUses(NamedTuple):
         """Count the uses. A predicate that is nested below the top level of a clause is never inlined."""
         top, nested = array("i"), array("i")
         for clause in clauses.trees.values():
+            pending: list[Node] = [] if clause.mode_score is None else [*clause.mode_score.nodes]
             for arg in clause.args:
-                if isinstance(arg, LiteralNode):
+                if type(arg) is LiteralNode:
                     top.append(arg.literal >> 1)
                 else:
-                    nested.extend(_tested(arg))
-            if clause.mode_score is not None:
-                for node in clause.mode_score.nodes:
-                    nested.extend(_tested(node))
+                    pending.append(arg)
+            for node in pending:
+                if type(node) is LiteralNode:
+                    nested.append(node.literal >> 1)
+                elif type(node) is Branch:
+                    pending += node.args
         size = len(vocabulary.predicates)
-        deep = np.bincount(np.array(nested, np.int64), minlength=size)
-        all_ = deep + np.bincount(np.concatenate([clauses.literal >> 1, np.array(top, np.int32)]), minlength=size)
+        nested_uses = np.bincount(np.array(nested, np.int64), minlength=size)
+        uses = nested_uses + np.bincount(
+            np.concatenate([clauses.literal >> 1, np.array(top, np.int32)]), minlength=size
+        )
+        is_rare = ((uses < SHARED_USES) & (nested_uses == 0)).tolist()
+        counts = uses.tolist()
         lists = {i: len(p.terms) for i, p in enumerate(vocabulary.predicates) if type(p) is OneOf}
         return cls(
-            {i for i, n in lists.items() if 0 < n <= INLINE_TERMS and not deep[i] and all_[i] < SHARED_USES},
-            {i for i in lists if all_[i] >= SHARED_USES},
-            {
-                i
-                for i, p in enumerate(vocabulary.predicates)
-                if type(p) is InRange and 0 < all_[i] < SHARED_USES and not deep[i]
-            },
+            {i for i, terms in lists.items() if 0 < terms <= INLINE_TERMS and is_rare[i]},
+            {i for i in lists if counts[i] >= SHARED_USES},
+            {i for i, p in enumerate(vocabulary.predicates) if type(p) is InRange and counts[i] and is_rare[i]},
         )
-
-
-def _tested(node: Node) -> Iterator[int]:
-    """Yield the predicates that a tree tests."""
-    if isinstance(node, LiteralNode):
-        yield node.literal >> 1
-    elif isinstance(node, Branch):
-        for branch in postorder(node):
-            yield from (test.literal >> 1 for test in branch.args if isinstance(test, LiteralNode))
 
 
 def _sums(vocabulary: Vocabulary, leaves: Leaves) -> UInt8s:
@@ -136,18 +132,17 @@ def _sums(vocabulary: Vocabulary, leaves: Leaves) -> UInt8s:
     return sums
 
 
-def _scores(programs: Programs, general: Int64s, ordinal: Int32s, priorities: Int64s, leaves: LeafTable) -> Arrays:
+def _scores(programs: Programs, general: Int64s, ordinal: Int32s, priorities: Int64s) -> Arrays:
     """Return the `ScoreArrays` of the general clauses, except the leaf arrays; ``chosen`` lists the leaves to store.
 
-    Leaves are renumbered in order of first use. All unweighted uses of a list share one leaf.
+    Leaves are renumbered in order of first use.
     """
     starts = programs.score_start
     lengths = np.diff(starts)[general]
     taken = slice_indices(starts[general], lengths)
     program, is_leaf = programs.score[taken], programs.names_leaf[taken]
     named = program[is_leaf].astype(np.int64)
-    key = np.where(leaves.shared[named], named, len(leaves.shared) + np.arange(len(named)))
-    _, first, pos = np.unique(key, return_index=True, return_inverse=True)
+    _, first, pos = np.unique(named, return_index=True, return_inverse=True)
     order = np.argsort(first)
     program[is_leaf] = np.argsort(order)[pos.reshape(-1)]
     return {

@@ -7,24 +7,18 @@ argument order. Only the first subscription's clauses are kept, and they point t
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.compiler.clauses import Clause, Clauses
-from tocsin.index.block.compiler.leaves import LeafTable
-from tocsin.index.block.compiler.nodes import Branch, LiteralNode, Node
-from tocsin.index.block.format.layout import Bools, Int32s, Int64s
+from tocsin.index.block.compiler.clauses import Clauses
+from tocsin.index.block.format.layout import NO_LEAF, Bools, Int32s, Int64s
 from tocsin.index.block.sorting.match_sort import insertion_sort
 from tocsin.index.columns.slices import starts_of
 from tocsin.index.jit.kernel import inlined, kernel
 
 _INSERTION_LIMIT = 48
 """Clauses of up to this many literals are sorted by insertion sort."""
-
-_CLAUSE, _AND, _OR = -1, -2, -3
-"""Markers in an encoded subscription for the start of a clause, an AND and an OR."""
 
 _MIX = 0x9E3779B97F4A7C15
 """2**64 divided by the golden ratio, the multiplier of Fibonacci hashing."""
@@ -68,20 +62,18 @@ class Bodies(NamedTuple):
         return cls(np.append(start, len(clauses.ordinal)), ordinal, priorities[ordinal])
 
 
-def deduplicate_clauses(clauses: Clauses, leaves: LeafTable, priorities: Int64s) -> tuple[Clauses, DuplicateLists]:
+def deduplicate_clauses(clauses: Clauses, priorities: Int64s) -> tuple[Clauses, DuplicateLists]:
     """Drop the clauses of subscriptions that duplicate an earlier one; return the rest and their ordinal lists.
 
     Parameters
     ----------
     clauses
         The clauses of all subscriptions.
-    leaves
-        Their scoring leaves.
     priorities
         int64 [subscriptions]: fixed-point priorities.
     """
     bodies = Bodies.of(clauses, priorities)
-    first = _first_equal(clauses, leaves, bodies)
+    first = _first_equal(clauses, bodies)
     keep = first == np.arange(len(first))
     pos = (np.cumsum(keep) - 1)[first]
     size = np.bincount(pos, minlength=int(keep.sum()))
@@ -101,10 +93,9 @@ def _select_clauses(clauses: Clauses, keep: Bools) -> Clauses:
     return Clauses(clauses.ordinal[keep], start, clauses.literal[literals], clauses.leaf[literals], trees)
 
 
-def _first_equal(clauses: Clauses, leaves: LeafTable, bodies: Bodies) -> Int64s:
+def _first_equal(clauses: Clauses, bodies: Bodies) -> Int64s:
     """Return the index of the first body that equals each body, which may be its own."""
-    leaf_id = _leaf_ids(leaves)
-    key = clauses.literal.astype(np.int64) << 32 | leaf_id[clauses.leaf]
+    key = clauses.literal.astype(np.int64) << 32 | (clauses.leaf - NO_LEAF)
     _sort_short(clauses.start, key)
     for clause in np.flatnonzero(np.diff(clauses.start) > _INSERTION_LIMIT).tolist():
         key[clauses.start[clause] : clauses.start[clause + 1]].sort()
@@ -114,47 +105,18 @@ def _first_equal(clauses: Clauses, leaves: LeafTable, bodies: Bodies) -> Int64s:
     is_flat[with_trees] = False
     slots = np.full(1 << (2 * len(first) | 1).bit_length(), -1, np.int32)
     _find(bodies, clauses.start, key, is_flat, slots, first)
-    seen: dict[tuple[int, ...], int] = {}
+    seen: dict[tuple[object, ...], int] = {}
+    body_start, priority = bodies.start.data, bodies.priority.data
     for body in with_trees.tolist():
-        encoded = _encode_clauses(range(*bodies.start[body : body + 2].tolist()), clauses, key, leaf_id)
-        if encoded is not None:
-            first[body] = seen.setdefault((int(bodies.priority[body]), *encoded), body)
+        identity: list[object] = [priority[body]]
+        for clause in range(body_start[body], body_start[body + 1]):
+            tree = clauses.trees.get(clause)
+            if tree is None:
+                identity.append(key[clauses.start[clause] : clauses.start[clause + 1]].tobytes())
+            else:
+                identity.append(tree.args if tree.mode_score is None else clause)  # equal branches are one object
+        first[body] = seen.setdefault(tuple(identity), body)
     return first
-
-
-def _leaf_ids(leaves: LeafTable) -> Int64s:
-    """Return an id per leaf that is equal for equally weighted leaves of one list. The last is for NO_LEAF."""
-    weights, of_weight = np.unique(leaves.weight, return_inverse=True)
-    leaf_id = np.where(leaves.uniform, of_weight.reshape(-1), len(weights) + leaves.weights_id)
-    return np.append(leaf_id, leaf_id.max(initial=-1) + 1)
-
-
-def _encode_clauses(which: Iterable[int], clauses: Clauses, key: Int64s, leaf_id: Int64s) -> list[int] | None:
-    """Serialize clauses as integers for comparison; return None if one has a mode score."""
-    encoded: list[int] = []
-    for clause in which:
-        tree = clauses.trees.get(clause)
-        if tree is None:
-            encoded += _CLAUSE, *key[clauses.start[clause] : clauses.start[clause + 1]].tolist()
-        elif tree.mode_score is None:
-            encoded += _CLAUSE, *_encode_tree(tree, leaf_id)
-        else:
-            return None
-    return encoded
-
-
-def _encode_tree(tree: Clause, leaf_id: Int64s) -> list[int]:
-    """Serialize a tree in preorder, each branch as its kind and its number of arguments."""
-    words: list[int] = []
-    work: list[Node] = tree.args[::-1]
-    while work:
-        node = work.pop()
-        if isinstance(node, LiteralNode):
-            words += node.literal, int(leaf_id[node.leaf])
-        elif isinstance(node, Branch):
-            words += _AND if node.conjunction else _OR, len(node.args)
-            work += reversed(node.args)
-    return words
 
 
 @kernel

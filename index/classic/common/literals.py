@@ -75,7 +75,7 @@ class LiteralReader:
         inner = leaf.arg if isinstance(leaf, Not) else leaf
         if not isinstance(inner, NotIn | Range | Exists | NotExists):
             raise _UnsupportedLeaf(inner)
-        return WeightedLiteral(self.vocabulary.literal(leaf), None)
+        return WeightedLiteral(self.vocabulary.literal(inner) ^ isinstance(leaf, Not), None)
 
     def strong(self, leaf: NotIn) -> WeightedLiteral:
         """Return a strong exclusion as one literal, by excluding absence like a value (the paper's NULL)."""
