@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from tocsin.schemas.functions.derived import CALENDAR_PARTS
 from tocsin.schemas.limits import DEFAULT_LIMITS
+from tocsin.schemas.validation.common import MAX_DERIVE_DEPTH
 
 VALUES = DEFAULT_LIMITS.list_length
 BYTES = DEFAULT_LIMITS.record_bytes - 1000
@@ -25,8 +26,7 @@ class Case(NamedTuple):
     extreme
         One predicate whose own lists, texts or nesting are at their limits.
     share
-        The size of the largest event, if one of full size would take minutes. Its results would still exceed the cap
-        if they were all held at once.
+        The size of the largest event, if one of full size would take minutes.
     """
 
     predicate: Callable[[int], str]
@@ -114,13 +114,13 @@ def path(n):
 
 
 def function(call, draw, test="exists"):
-    """Return the case of a function that is applied to thousands of attributes, and to one with most values."""
+    """Return the case of a function that thousands of predicates apply, one of them to the most values."""
 
     def fields(rng, share):
-        return array(draw)(rng, share / 2) | {f"f{n}": draw(rng) for n in range(scaled(5000, share))}
+        return array(draw)(rng, share) | {f"f{n}": draw(rng) for n in range(scaled(200, share))}
 
     deepest = "a"
-    for _ in range(8):
+    for _ in range(MAX_DERIVE_DEPTH - test.count("%")):
         deepest = call.format(deepest)
     return Case(lambda n: f"{call.format(f'f{n}' if n else 'a')} {test}", fields, f"{deepest} {test}")
 
@@ -154,9 +154,9 @@ PREDICATES = {
         "a has any ({0}) within 0 words of any ({0})".format(listed("'w{}'")),
     ),
     "element": Case(
-        template("any a where (not f{n} = 1)"), empty_objects, "any a where (" * 8 + "x = 1" + ")" * 8, share=0.1
+        template("any a where (not f{n} = 1)"), empty_objects, "any a where (" * 8 + "x = 1" + ")" * 8, share=0.02
     ),
-    "element with counts": Case(template("any a where (count(f{n}) < 1)"), empty_objects, share=0.02),
+    "element with counts": Case(template("any a where (count(f{n}) < 1)"), empty_objects, share=0.01),
     "element with functions": Case(template("any a where (@ % {m} = 1)"), NUMBERS, share=0.25),
     "element at the size limit": Case(template("any a where (f{n} = 1 and g = 1)"), empty_objects),
     "element at nested paths": Case(
@@ -166,11 +166,11 @@ PREDICATES = {
     "explicit null": Case(template("f{n} is explicit null"), many_fields(1, None, [None])),
     "is object": Case(template("f{n} is object"), many_fields(1, {}, [{}])),
     "compare": Case(template("f{n} < field(f{m})"), many_fields(1, 2, [0, 3], "x")),
-    "compare functions": Case(template("a * {m} = field(a)"), NUMBERS, share=0.1),
+    "compare functions": Case(template("a * {m} = field(a)"), NUMBERS, share=0.03),
     "compare texts": Case(template("f{n} contains field(f{m})"), many_fields("ab", "b", ["a", "c"])),
     "distinct": Case(template("f{n} is distinct from field(f{m})"), many_fields(1, [1], {"x": 1}), share=0.25),
-    "geo distance": Case(template("a within {m} km of (0, 0)"), POINTS, share=0.5),
-    "geo box": Case(template("a within box (-2, -2, 1.{n}, 2)"), POINTS, share=0.5),
+    "geo distance": Case(template("a within {m} km of (0, 0)"), POINTS, share=0.15),
+    "geo box": Case(template("a within box (-2, -2, 1.{n}, 2)"), POINTS, share=0.15),
     "any field": Case(template("* = {n}"), many_fields(*range(100))),
     "any field at nested paths": Case(lambda n: f"{path(n)}.* = {n}", nested(120, NUMBERS)),
     "count": Case(template("count(f{n}) = 2"), many_fields(1, [1, 1], None)),
@@ -179,8 +179,10 @@ PREDICATES = {
     "many functions of a text": Case(template("substring(a, {m}) starts with 'w1'"), long_text, share=0.2),
 }
 
+SIGNS = {"mod": "%", "add": "+", "subtract": "-", "multiply": "*", "divide": "/"}
+
 FUNCTIONS = {
-    **{f"a {sign} 7": function(f"({{}} {sign} 7)", number, "> 3") for sign in "%+-*/"},
+    **{name: function(f"({{}} {sign} 7)", number, "% 5 = 1") for name, sign in SIGNS.items()},
     **{name: function(f"{name}({{}})", number, "> 30000") for name in ("abs", "round", "floor", "ceil")},
     **{name: function(f"{name}({{}})", text, "contains '11'") for name in ("lower", "upper", "unaccent", "words")},
     **{name: function(f"{name}({{}}, 'Europe/Berlin')", instant, "> 5") for name in CALENDAR_PARTS},

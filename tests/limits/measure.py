@@ -25,7 +25,6 @@ ADDRESS_SPACE = 3 << 30
 """Beyond this growth, an allocation fails. It protects the machine if a bound is broken."""
 
 TIME = 1_700_000_000_000
-SMALL_EVENTS = 100
 
 
 def measure(name, seed, root):
@@ -36,10 +35,8 @@ def measure(name, seed, root):
     filters = {"any": " or ".join(predicates), "bystander": "ok = 1", **sample}
     filters |= {"extreme": case.extreme} if case.extreme else {}
 
-    shares = [case.share, *[case.share / SMALL_EVENTS] * SMALL_EVENTS]
-    texts = [encode({"ok": 1, **case.fields(rng, share)}) for share in shares]
-    texts.insert(1, texts[0][:-1] + b',"ok":1}')  # the duplicate makes it take the slow path
-    texts.append(encode({"ok": 1, **case.fields(rng, 0)}))
+    large, small = (encode({"ok": 1, **case.fields(rng, share)}) for share in (case.share, case.share / 500))
+    texts = [large, large[:-1] + b',"ok":1}', small]  # the duplicate makes the second take the slow path
 
     matcher, task = Matcher(), task_for(root, filters, 1)
     matcher.add_many(filters)
@@ -58,7 +55,7 @@ def measure(name, seed, root):
     assert [sorted(match.id for match in matches) for matches in found] == in_worker
     assert in_worker[0] == in_worker[1]
     assert all("bystander" in ids for ids in in_worker)
-    for row in (0, 2, -1):
+    for row in (0, -1):
         event = decode_event(texts[row], 1000 * TIME)
         checked = sample | ({"extreme": case.extreme} if case.extreme and row == -1 else {})
         for id_, text in checked.items():

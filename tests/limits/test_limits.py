@@ -34,8 +34,7 @@ def test_every_predicate_and_function_has_a_case():
 @pytest.mark.exhaustive
 @pytest.mark.skipif(sys.platform != "linux", reason="reads the peak memory from /proc")
 @pytest.mark.parametrize("name", CASES)
-def test_the_largest_subscription_matches_the_largest_event_in_bounded_memory(name, tmp_path, record_property):
+def test_the_largest_subscription_matches_the_largest_event_in_bounded_memory(name, tmp_path):
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
         growth = process.submit(measure, name, SEED, tmp_path).result()
-    record_property("megabytes", growth >> 20)
     assert growth < MAX_GROWTH

@@ -68,7 +68,7 @@ class _Predicates(NamedTuple):
 
 @bundle
 class _Words(NamedTuple):
-    """Scratch space for the words of one event, numbered across its strings. All but ``counts`` are int64 [words].
+    """Scratch space for the words of one event, numbered across its strings. Most arrays are int64 [words].
 
     Attributes
     ----------
@@ -77,6 +77,8 @@ class _Words(NamedTuple):
     order, depth, spare, counts
         The words, radix-sorted on demand by the text from their start. The range that begins at ``i`` is sorted by its
         first ``depth[i]`` bytes. The others are for sorting.
+    by_byte
+        int64 [257]: where the words with each first byte begin in ``order``.
     mark, lowest, highest
         See `_follows`.
     """
@@ -91,6 +93,7 @@ class _Words(NamedTuple):
     lowest: Int64s
     highest: Int64s
     counts: Int64s
+    by_byte: Int64s
 
 
 def joined_name(leaf: Near) -> str:
@@ -179,7 +182,7 @@ class ProximityTests:
         offsets, entries = texts.offsets.astype(np.int64), column.entries
         start, stop = offsets[entries.place], offsets[entries.place + 1]
         size = int(np.bincount(entries.event, stop - start).max(initial=0)) // 2 + 1
-        words = _Words._make([*np.zeros((9, size), np.int64), np.empty(257, np.int64)])
+        words = _Words._make([*np.zeros((9, size), np.int64), *np.zeros((2, 257), np.int64)])
         is_true = np.zeros(len(event), np.bool_)
         begin, end = entries.event.searchsorted(event), entries.event.searchsorted(event, "right")
         _verify(self._predicates, texts.data, start, stop, begin, end, predicate, words, is_true)
@@ -196,6 +199,9 @@ def _verify(predicates, data, start, stop, begin, end, predicate, words, is_true
         if begin[candidate] != indexed:
             indexed = begin[candidate]
             count = _list_words(data, start, stop, indexed, end[candidate], words)
+            _sort_range(np.int64(0), count, np.int64(0), data, words)
+            for byte in range(256):
+                words.by_byte[byte + 1] = words.counts[byte]
         number = predicate[candidate]
         for earlier in range(1 if predicates.is_ordered[number] else 2):
             if not is_true[candidate]:
@@ -229,7 +235,7 @@ def _follows(predicates, number, earlier, data, count, words, mark):  # type: ig
         side = 2 * number + (earlier ^ is_later)
         for keyword in range(predicates.side_start[side], predicates.side_start[side + 1]):
             text = predicates.keywords[predicates.keyword_start[keyword] : predicates.keyword_start[keyword + 1]]
-            low, high = _narrow(text, data, count, words)
+            low, high = _narrow(text, data, words)
             for word in words.order[low:high]:
                 first, at = words.first[word], word if is_later else word + predicates.word_count[keyword]
                 if not _starts_with(text, word, data, words) or at >= count or words.first[at] != first:
@@ -256,11 +262,11 @@ def _starts_with(text, word, data, words):  # type: ignore[no-untyped-def]
     return same == len(text)
 
 
-@kernel
-def _narrow(text, data, count, words):  # type: ignore[no-untyped-def]
+@inlined
+def _narrow(text, data, words):  # type: ignore[no-untyped-def]
     """Return a range of ``words.order`` that has every word at which a keyword's ``text`` starts."""
-    low, high = 0, count
-    for depth in range(min(len(text), _MAX_DEPTH)):
+    low, high = words.by_byte[text[0]], words.by_byte[np.int64(text[0]) + 1]
+    for depth in range(1, min(len(text), _MAX_DEPTH)):
         if high - low <= _FEW_WORDS:
             break
         if words.depth[low] <= depth:
@@ -272,7 +278,7 @@ def _narrow(text, data, count, words):  # type: ignore[no-untyped-def]
 
 @kernel
 def _sort_range(low, high, depth, data, words):  # type: ignore[no-untyped-def]
-    """Sort a range of words that share ``depth`` bytes by the next byte, with a counting sort."""
+    """Sort a range of words that share ``depth`` bytes by the next byte. ``counts`` gets the end of each part."""
     counts = words.counts
     counts[:] = 0
     for i in range(low, high):
