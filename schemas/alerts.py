@@ -2,19 +2,29 @@
 
 from __future__ import annotations
 
+import math
 import re
 from difflib import get_close_matches
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import NO_LIMITS, Limits, describe_value, name_too_long_error, reserved_name_error
+from tocsin.schemas.values import INT64_MAX, INT64_MIN, Value
 
 MAX_KEY_ATTRIBUTES: Final = 4
 MAX_COUNT: Final = 1_000
 MAX_EPOCH_LENGTH: Final = 256
 MAX_DAYS: Final = 3_650
+MAX_EXPECTED_KEYS: Final = 1_000
+
+MAX_KEY_BYTES: Final = 1_024
+"""The state stores a key whose JSON is longer than this in a shortened form."""
+
+DEFAULT_GRACE_SECONDS: Final = 5.0
+MAX_GRACE_SECONDS: Final = 86_400.0
+"""The default and the limit of the time by which an event may be out of order."""
 
 MIN_MEMORY_BYTES: Final = 100_000
 DEFAULT_MEMORY_BYTES: Final = 500_000_000
@@ -25,13 +35,24 @@ FOREVER: Final = 2**61
 """The cooldown ``forever`` in microseconds. Adding it to any time stays within 64 bits."""
 
 _UNITS: Final = {"d": 86_400_000_000, "h": 3_600_000_000, "m": 60_000_000, "s": 1_000_000}
-_DURATION = re.compile(r"([0-9]{1,12})([dhms])")
+_DURATION = re.compile("".join(rf"(?:([0-9]{{1,12}}){unit})?" for unit in "wdhms"))
+_DURATION_UNITS: Final = (7 * _UNITS["d"], *_UNITS.values())
+_CHANGE = re.compile(r"([+-]?)([0-9]{1,20}(?:\.[0-9]{1,20})?(?:[eE][+-]?[0-9]{1,3})?)(%?)")
+
+
+class LeastChange(NamedTuple):
+    """The option ``by``. ``direction`` is 1 for a rise, -1 for a fall and 0 for either."""
+
+    direction: int
+    amount: float
+    is_percentage: bool
 
 
 class AlertPolicy(msgspec.Struct, frozen=True):
     """A validated policy. Durations are in microseconds, and 0 stands for an option that is not set.
 
     ``per`` is sorted, so that policies with the same meaning are equal. ``docs/alerts.md`` defines the options.
+    ``until`` is the text of a filter. ``expect`` has each key's values as JSON, in the order of ``per``.
     """
 
     per: tuple[str, ...] = ()
@@ -44,35 +65,67 @@ class AlertPolicy(msgspec.Struct, frozen=True):
     silence: int = 0
     resolved: bool = False
     epoch: str = ""
+    until: str = ""
+    repeat: int = 0
+    changed: str = ""
+    by: str = ""
+    expect: tuple[str, ...] = ()
 
     @property
     def longest(self) -> int:
-        """The longest of the durations."""
-        return max(self.cooldown, self.within, self.for_, self.silence)
+        """The longest time for which a key's past can matter, apart from an open run."""
+        return FOREVER if self.changed else max(self.cooldown, self.within, self.for_, self.silence)
+
+    @property
+    def identity(self) -> AlertPolicy:
+        """The options that a subscription's state belongs to. Editing the others keeps the state."""
+        return msgspec.structs.replace(self, until="", repeat=0, expect=())
+
+    @property
+    def least_change(self) -> LeastChange | None:
+        """``by`` in its parts."""
+        if (found := _CHANGE.fullmatch(self.by)) is None:
+            return None
+        return LeastChange({"+": 1, "-": -1, "": 0}[found[1]], float(found[2]), bool(found[3]))
+
+    @property
+    def expected_keys(self) -> list[dict[str, list[Value]]]:
+        """The values of each attribute in ``per``, for each key in ``expect``."""
+        return [dict(zip(self.per, _json_decoder.decode(key), strict=True)) for key in self.expect]
 
 
 _FIELDS: Final = dict(zip(AlertPolicy.__struct_encode_fields__, AlertPolicy.__struct_fields__, strict=True))
-_DURATIONS: Final = ("cooldown", "within", "for", "silence")
+_DURATIONS: Final = ("cooldown", "within", "for", "silence", "repeat")
 
 _NEEDS: Final = {
     "count": ("within",),
     "within": ("count",),
     "distinct": ("count",),
-    "on_change": ("per",),
+    "on_change": ("per", "until"),
     "for": ("on_change",),
+    "until": ("on_change",),
+    "repeat": ("on_change",),
+    "by": ("changed",),
+    "expect": ("silence",),
     "resolved": ("on_change", "silence"),
 }
 """The options that need one of some others."""
 
-_EXCLUDES: Final = {"on_change": ("count",), "silence": ("cooldown", "count", "on_change")}
+_EXCLUDES: Final = {
+    "on_change": ("count",),
+    "silence": ("cooldown", "count", "on_change"),
+    "changed": ("count", "on_change", "silence"),
+}
 
-_RULES: Final = ("cooldown", "count", "on_change", "silence")
+_RULES: Final = ("cooldown", "count", "on_change", "silence", "changed")
 
 _json_decoder = msgspec.json.Decoder()
 
 
 def parse_policy(fields: Any, limits: Limits = NO_LIMITS) -> AlertPolicy:
     """Validate the field ``alert`` of a subscription record. A null field counts as omitted.
+
+    The filter in ``until`` is left to `tocsin.schemas.codecs.wire_subscription`.
 
     Raises
     ------
@@ -90,16 +143,22 @@ def parse_policy(fields: Any, limits: Limits = NO_LIMITS) -> AlertPolicy:
             raise _contradiction(name, f"{name} needs {' or '.join(_NEEDS[name])}; add that, or remove {name}")
     if options.keys().isdisjoint(_RULES):
         raise _contradiction("", f"the policy has no rule; add one of: {', '.join(_RULES)}, or remove the policy")
+    if "expect" in options:
+        options["expect"] = _parse_expected(options["expect"], options.get("per", ()))
     return AlertPolicy(**{_FIELDS[name]: option for name, option in options.items()})
 
 
 def format_policy(policy: AlertPolicy) -> dict[str, Any]:
     """Return a policy as the field ``alert`` of a record. This is the inverse of `parse_policy`."""
     options = {name: option for name, field in _FIELDS.items() if (option := getattr(policy, field))}
-    return {
-        name: _format_duration(option) if name in _DURATIONS else list(option) if name == "per" else option
-        for name, option in options.items()
-    }
+    options |= {name: _format_duration(options[name]) for name in _DURATIONS if name in options}
+    if policy.per:
+        options["per"] = list(policy.per)
+    if policy.by[:1].isdigit() and not policy.by.endswith("%"):
+        options["by"] = _json_decoder.decode(policy.by)
+    if policy.expect:
+        options["expect"] = list(map(_format_expected, policy.expected_keys)) if policy.per else True
+    return options
 
 
 def encode_policy(policy: AlertPolicy) -> bytes:
@@ -124,19 +183,30 @@ def _parse_option(name: str, value: Any, limits: Limits) -> Any:
     if name in _DURATIONS:
         return _parse_duration(name, value)
     if name == "per":
+        value = [value] if isinstance(value, str) else value
         if not isinstance(value, list) or len(value) > MAX_KEY_ATTRIBUTES:
             expected = f'a list of at most {MAX_KEY_ATTRIBUTES} attributes, such as ["host"]'
             raise _invalid(name, f"is {describe_value(value)}; use {expected}")
         return tuple(sorted({_check_attribute(name, item, limits) for item in value}))
-    if name == "distinct":
+    if name in ("distinct", "changed"):
         return _check_attribute(name, value, limits)
+    if name == "by":
+        return _parse_change(value)
+    _check_plain_option(name, value)
+    return value
+
+
+def _check_plain_option(name: str, value: Any) -> None:
     if name == "count" and (type(value) is not int or not 1 <= value <= MAX_COUNT):
         raise _invalid(name, f"is {describe_value(value)}; use a whole number from 1 to {MAX_COUNT:,}")
     if name == "epoch" and (not isinstance(value, str) or len(value) > MAX_EPOCH_LENGTH):
         raise _invalid(name, f"is {describe_value(value)}; use a string of at most {MAX_EPOCH_LENGTH} characters")
     if name in ("on_change", "resolved") and not isinstance(value, bool):
         raise _invalid(name, f"is {describe_value(value)}; use true or false")
-    return value
+    if name == "until" and not (isinstance(value, str) and value.strip()):
+        raise _invalid(name, f'is {describe_value(value)}; use a filter, such as "load < 80"')
+    if name == "expect" and not (isinstance(value, bool) or (isinstance(value, list) and value)):
+        raise _invalid(name, f'is {describe_value(value)}; use true, or a list of keys such as [{{"host": "a"}}]')
 
 
 def _check_attribute(option: str, name: Any, limits: Limits) -> str:
@@ -152,11 +222,11 @@ def _check_attribute(option: str, name: Any, limits: Limits) -> str:
 def _parse_duration(name: str, value: Any) -> int:
     if name == "cooldown" and value == "forever":
         return FOREVER
-    found = _DURATION.fullmatch(value) if isinstance(value, str) else None
+    found = _DURATION.fullmatch(value) if isinstance(value, str) and value else None
     if found is None:
         other = ', or "forever"' if name == "cooldown" else ""
-        raise _invalid(name, f'is {describe_value(value)}; use a duration such as "30s", "10m", "2h" or "7d"{other}')
-    duration = int(found[1]) * _UNITS[found[2]]
+        raise _invalid(name, f'is {describe_value(value)}; use a duration such as "30s", "10m", "1h30m" or "7d"{other}')
+    duration = sum(int(number or 0) * unit for number, unit in zip(found.groups(), _DURATION_UNITS, strict=True))
     if not 0 < duration <= MAX_DAYS * _UNITS["d"]:
         raise _invalid(name, f"is {value}; use a duration from 1s to {MAX_DAYS}d, or remove the field")
     return duration
@@ -166,6 +236,56 @@ def _format_duration(duration: int) -> str:
     if duration == FOREVER:
         return "forever"
     return next(f"{duration // size}{unit}" for unit, size in _UNITS.items() if duration % size == 0)
+
+
+def _parse_change(value: Any) -> str:
+    text = value if isinstance(value, str) else repr(value) if _is_number(value) else ""
+    found = _CHANGE.fullmatch(text)
+    if found is None or not 0 < float(found[2]) < math.inf:
+        raise _invalid("by", f'is {describe_value(value)}; use a change other than 0, such as 5, "+5", "10%" or "-10%"')
+    return f"{found[1]}{_to_canonical(float(found[2]))}{found[3]}"
+
+
+def _parse_expected(keys: bool | list[Any], per: tuple[str, ...]) -> tuple[str, ...]:
+    if isinstance(keys, bool) == bool(per):
+        remedy = f'list the keys, such as [{{"{per[0]:.40}": "a"}}]' if per else "use true, because there is one key"
+        raise _contradiction("expect", f"expect does not fit a policy with{'' if per else 'out'} per; {remedy}")
+    if isinstance(keys, bool):
+        return ("[]",)
+    if len(keys) > MAX_EXPECTED_KEYS:
+        raise _invalid("expect", f"has {len(keys):,} keys; use several subscriptions for over {MAX_EXPECTED_KEYS:,}")
+    return tuple(sorted({_parse_expected_key(key, per) for key in keys}))
+
+
+def _parse_expected_key(key: Any, per: tuple[str, ...]) -> str:
+    if not isinstance(key, dict) or key.keys() != set(per):
+        names = ", ".join(per)
+        raise _invalid("expect", f"has the key {key!r:.80}; use an object with exactly the fields of per: {names:.200}")
+    lists = []
+    for given in map(key.__getitem__, per):
+        values = given if isinstance(given, list) else [] if given is None else [given]
+        if not all(isinstance(value, str | bool) or _is_number(value) for value in values):
+            raise _invalid("expect", f"has the key {key!r:.80}; use strings, numbers or booleans, or lists of them")
+        lists.append(b"[%b]" % b",".join(sorted({msgspec.json.encode(_to_canonical(value)) for value in values})))
+    encoded = b"[%b]" % b",".join(lists)
+    if len(encoded) > MAX_KEY_BYTES:
+        raise _invalid("expect", f"has a key of {len(encoded):,} bytes; at most {MAX_KEY_BYTES:,} are allowed")
+    return encoded.decode()
+
+
+def _format_expected(key: dict[str, list[Value]]) -> dict[str, Any]:
+    return {name: values[0] if len(values) == 1 else values for name, values in key.items()}
+
+
+def _is_number(value: Any) -> bool:
+    return type(value) in (int, float) and abs(value) < 1e308
+
+
+def _to_canonical(value: Value) -> Value:
+    """Return an integer for a whole number of 64 bits, and a float for any other number."""
+    if isinstance(value, str | bool):
+        return value
+    return int(value) if value == int(value) and INT64_MIN <= value <= INT64_MAX else float(value)
 
 
 def _invalid(name: str, problem: str) -> ValidationError:

@@ -85,6 +85,8 @@ class Subscription(msgspec.Struct, frozen=True):
         The topic for this subscription's notifications; None for the job's notifications topic.
     alert
         The policy that decides which matches notify; None if all do.
+    paused
+        Whether it matches nothing for now.
     """
 
     id: str
@@ -97,6 +99,7 @@ class Subscription(msgspec.Struct, frozen=True):
     labels: dict[str, str] = {}
     topic: str | None = None
     alert: AlertPolicy | None = None
+    paused: bool = False
 
 
 class EventRef(msgspec.Struct, frozen=True):
@@ -115,10 +118,24 @@ class EventRef(msgspec.Struct, frozen=True):
 
 
 class AlertDetails(msgspec.Struct, frozen=True):
-    """The values of each attribute in a policy's ``per``, and the kind of alert. NaN and infinities are None."""
+    """The field ``alert`` of a notification. Among its values, NaN and the infinities are None.
+
+    Attributes
+    ----------
+    key
+        The values of each attribute in the policy's ``per``.
+    status
+        The kind of alert.
+    incident
+        With ``on_change`` or ``silence``: an id that all alerts of one run or silence have in common.
+    reference
+        With ``changed``: the attribute, with the values that the event was compared with.
+    """
 
     key: dict[str, list[Value | None]]
     status: AlertStatus
+    incident: str | msgspec.UnsetType = msgspec.UNSET
+    reference: dict[str, list[Value | None]] | msgspec.UnsetType = msgspec.UNSET
 
 
 class Notification(msgspec.Struct, frozen=True):
@@ -154,7 +171,10 @@ class EventNotification(msgspec.Struct, frozen=True):
 
 
 class DeadLetter(msgspec.Struct, frozen=True):
-    """A rejected record. Key and value are unchanged; the reason and the source coordinates become headers."""
+    """A rejected record. Key and value are unchanged; the reason and the source coordinates become headers.
+
+    ``millis`` is the timestamp of a rejected event, or negative if it is not known.
+    """
 
     key: bytes | None
     value: bytes | None
@@ -164,6 +184,7 @@ class DeadLetter(msgspec.Struct, frozen=True):
     partition: int
     offset: int
     original_headers: tuple[tuple[str, bytes | None], ...] = ()
+    millis: int = -1
 
     def headers(self) -> list[tuple[str, bytes]]:
         """Return the Kafka headers that the dead-letter topic carries."""
@@ -173,4 +194,5 @@ class DeadLetter(msgspec.Struct, frozen=True):
             ("tocsin.topic", self.topic.encode()),
             ("tocsin.partition", str(self.partition).encode()),
             ("tocsin.offset", str(self.offset).encode()),
+            *([("tocsin.timestamp", str(self.millis).encode())] if self.millis >= 0 else []),
         ]

@@ -44,7 +44,7 @@ def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = Non
     for number, (row, code) in enumerate(
         zip(ordered.event[starts].tolist(), shape_of_match[starts].tolist(), strict=True)
     ):
-        (per, distinct, on_change), start, stop = shapes[code], bounds[number], bounds[number + 1]
+        (per, distinct, _, _, on_change, *_), start, stop = shapes[code], bounds[number], bounds[number + 1]
         values = keys.digests(distinct, row) if distinct else b""
         if (values or not distinct) and (not on_change or (per in complete and complete[per][row])):
             groups[row].append(MatchGroup(keys.key(per, row), ids[start:stop], scores[start:stop], values))

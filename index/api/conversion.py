@@ -141,6 +141,7 @@ def from_subscription_record(record: records.Subscription) -> Subscription:
         dict(record.labels),
         record.topic,
         alert=None if record.alert is None else format_policy(record.alert),
+        paused=record.paused,
     )
 
 

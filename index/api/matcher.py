@@ -145,6 +145,7 @@ class Matcher:
         not_after: datetime | None = None,
         labels: Mapping[str, str] | None = None,
         alert: Mapping[str, Any] | None = None,
+        paused: bool = False,
     ) -> None:
         """Add a subscription, or replace the one with this id.
 
@@ -164,6 +165,8 @@ class Matcher:
             Strings that are returned with every match.
         alert
             An alert policy, such as ``{"cooldown": "10m"}``, which `notify` applies.
+        paused
+            Whether the subscription matches nothing until it is added again without this.
 
         Raises
         ------
@@ -171,7 +174,8 @@ class Matcher:
             The subscription is invalid, or the engine cannot express it. The matcher is unchanged.
         """
         self._check_writable()
-        given = Subscription(id, filter, priority, mode, threshold, not_before, not_after, labels, alert=alert)  # type: ignore[arg-type]
+        fields: tuple[Any, ...] = id, filter, priority, mode, threshold, not_before, not_after, labels
+        given = Subscription(*fields, alert=alert, paused=paused)  # type: ignore[arg-type]
         record = self._validate(given)
         with delay_fork(), self._lock:
             self._index.put([record])

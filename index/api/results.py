@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Any
+from typing import Any, Literal
 
 import msgspec
 
@@ -15,6 +15,7 @@ class _KeywordFields(msgspec.Struct, frozen=True, kw_only=True):
     """Fields of `Subscription` that come last, so that the fields of its subclasses keep their positions."""
 
     alert: dict[str, Any] | None = None
+    paused: bool = False
 
 
 class Subscription(_KeywordFields, frozen=True):
@@ -39,7 +40,7 @@ class Match(msgspec.Struct, frozen=True, gc=False):
     labels: dict[str, str]
 
 
-class Alert(msgspec.Struct, frozen=True):
+class Alert(msgspec.Struct, frozen=True, eq=False, repr_omit_defaults=True):
     """A notification of a subscription that has an alert policy.
 
     Attributes
@@ -51,7 +52,13 @@ class Alert(msgspec.Struct, frozen=True):
     status
         ``firing``, ``silent`` or ``resolved``.
     time
-        The time of the event that it cites. For ``silent`` that is the key's last match.
+        The time of the event that it cites. For ``silent`` that is the key's last match, or for an expected key
+        without one, the start of the wait.
+    incident
+        With ``on_change`` or ``silence``: an id that all alerts of one run or silence have in common. It is opaque, so
+        it is not part of the alert's equality.
+    reference
+        With ``changed``: the attribute, with the values that the event was compared with.
     """
 
     id: str
@@ -60,6 +67,42 @@ class Alert(msgspec.Struct, frozen=True):
     key: dict[str, list[Value | None]]
     status: AlertStatus
     time: datetime
+    incident: str | None = None
+    reference: dict[str, list[Value | None]] | None = None
+
+    def __eq__(self, other: object) -> bool:
+        return self._compared() == other._compared() if isinstance(other, Alert) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self._compared())
+
+    def _compared(self) -> tuple[object, ...]:
+        return self.id, self.score, self.labels, self.key, self.status, self.time, self.reference
+
+
+class Incident(msgspec.Struct, frozen=True):
+    """An open run or silence of a subscription.
+
+    Attributes
+    ----------
+    id, labels
+        Those of the subscription.
+    key
+        As in `Alert`, but shortened if it is very long. None if release 0.2.0 stored it and it has not matched since.
+    status
+        ``firing`` for a run that has notified, ``pending`` for one that has not, or ``silent``.
+    since
+        The time of the run's first event, or the deadline that the silent key missed.
+    incident
+        The id that its alerts have.
+    """
+
+    id: str
+    labels: dict[str, str]
+    key: dict[str, list[Value | None]] | None
+    status: Literal["firing", "pending", "silent"]
+    since: datetime
+    incident: str
 
 
 class PredicateResult(msgspec.Struct, frozen=True, repr_omit_defaults=True):

@@ -96,7 +96,7 @@ def explain(subscription: Subscription, event: Event) -> Explanation:
         subscription,
         event,
         tree,
-        points + priority if points is not None and valid else None,
+        points + priority if points is not None and valid and not subscription.paused else None,
         priority,
         valid,
         scores,

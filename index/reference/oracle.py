@@ -56,6 +56,8 @@ def match_subscription(subscription: Subscription, event: Event) -> int | None:
 
     The validity period is compared with the event time. An event without a time fails any validity bound.
     """
+    if subscription.paused:
+        return None
     if subscription.not_before is not None and not (event.time is not None and event.time >= subscription.not_before):
         return None
     if subscription.not_after is not None and not (event.time is not None and event.time <= subscription.not_after):

@@ -64,6 +64,12 @@ class LiveSegment:
         """The matcher if it is a `BoundedMatcher`, otherwise None. Cached, because the protocol check is slow."""
         return self.matcher if isinstance(self.matcher, BoundedMatcher) else None
 
+    @cached_property
+    def skipped(self) -> Ordinals:
+        """The ordinals that match nothing: the deleted ones and the paused ones."""
+        paused = self.segment.rows.paused
+        return np.union1d(self.dead, paused) if len(paused) else self.dead
+
     def subscription(self, id_: ByteRows) -> Subscription | None:
         """Look up an id, given as a one-row column. Return None if it is absent or deleted."""
         ids, wanted = self.segment.rows.ids, id_[0]
@@ -142,7 +148,7 @@ class Snapshot:
             if place and min_scores is not None:
                 min_scores.learn(matches[self._largest_first[place - 1]])
             live = self.segments[k]
-            dead = live.dead if len(live.dead) else None
+            dead = live.skipped if len(live.skipped) else None
             if live.bounded is not None:
                 matches[k] = live.bounded.match(block, dead, most, None if min_scores is None else min_scores.points)
                 most = None if most is None else most - len(matches[k])

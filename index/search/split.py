@@ -18,6 +18,7 @@ from tocsin.index.search.merged_matches import merge_matches
 from tocsin.index.search.segment_columns import SegmentColumns
 from tocsin.index.segments.segment import Segment, StoredSubscriptions
 from tocsin.index.segments.split import Split
+from tocsin.schemas.codecs.wire_subscription import until_subscription
 
 
 def open_matcher(engine: Engine, segment: Segment) -> SegmentMatcher:
@@ -34,11 +35,15 @@ class Member(NamedTuple):
 
 
 class SplitMatcher:
-    """A `BoundedMatcher` that merges the matches of a split segment. It opens its members at their first use."""
+    """A `BoundedMatcher` that merges the matches of a split segment. It opens its members at their first use.
+
+    With ``is_until``, the split is the segment's index of the filters in ``until``.
+    """
 
     is_bounded: Literal[True] = True
 
-    def __init__(self, engine: Engine, split: Split, rows: StoredSubscriptions) -> None:
+    def __init__(self, engine: Engine, split: Split, rows: StoredSubscriptions, is_until: bool = False) -> None:
+        self._is_until = is_until
         self._engine = engine
         self._split = split
         self._rows = rows
@@ -59,7 +64,8 @@ class SplitMatcher:
                 matcher = matcher.opened
             members.append(Member(group.ordinals, matcher, matcher if isinstance(matcher, BoundedMatcher) else None))
         if ordinals := list(self._split.direct):
-            direct = DirectMatcher([self._rows.subscription(ordinal) for ordinal in ordinals])
+            stored = [self._rows.subscription(ordinal) for ordinal in ordinals]
+            direct = DirectMatcher(list(filter(None, map(until_subscription, stored))) if self._is_until else stored)
             members.append(Member(np.array(ordinals, np.int32), direct, direct))
         return members
 

@@ -19,6 +19,7 @@ from typing import NamedTuple
 from tocsin.index.contract.engine import Engine, EstimatingEngine, Parts, SelectiveEngine
 from tocsin.index.observed.statistics import EventStatistics
 from tocsin.index.segments.split import Group, Split
+from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.errors import TocsinError, ValidationError, first_line
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
@@ -127,7 +128,8 @@ def build(
 def find_build_error(engine: Engine, subscription: Subscription) -> ValidationError | None:
     """Return the error that rejects a new subscription, or None if the engine can build it."""
     try:
-        build(engine, [subscription], None, NEW)
+        for condition in filter(None, (subscription, until_subscription(subscription))):
+            build(engine, [condition], None, NEW)
     except BuildRejection as rejection:
         return rejection.errors[subscription.id]
     return None

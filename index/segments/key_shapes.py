@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows
-from tocsin.schemas.alerts import decode_policy
+from tocsin.schemas.alerts import AlertPolicy, decode_policy
 
 
 class KeyShape(NamedTuple):
@@ -16,7 +16,17 @@ class KeyShape(NamedTuple):
 
     per: tuple[str, ...]
     distinct: str
+    changed: str
+    has_by: bool
     on_change: bool
+    has_until: bool
+    has_silence: bool
+    resolved: bool
+
+    @classmethod
+    def of(cls, p: AlertPolicy) -> KeyShape:
+        """Return a policy's shape."""
+        return cls(p.per, p.distinct, p.changed, bool(p.by), p.on_change, bool(p.until), bool(p.silence), p.resolved)
 
 
 class KeyShapes(NamedTuple):
@@ -32,11 +42,10 @@ class KeyShapes(NamedTuple):
         numbers: dict[KeyShape, int] = {}
         codes = {}
         for encoded in dict.fromkeys(stored):
-            policy = decode_policy(encoded)
-            codes[encoded] = numbers.setdefault(KeyShape(policy.per, policy.distinct, policy.on_change), len(numbers))
+            codes[encoded] = numbers.setdefault(KeyShape.of(decode_policy(encoded)), len(numbers))
         return cls(list(numbers), np.fromiter(map(codes.__getitem__, stored), np.int32, len(stored)))
 
     @property
     def attributes(self) -> frozenset[str]:
         """The attributes that any of the policies reads."""
-        return frozenset(name for shape in self.shapes for name in (*shape.per, shape.distinct) if name)
+        return frozenset(name for shape in self.shapes for name in (*shape.per, shape.distinct, shape.changed) if name)

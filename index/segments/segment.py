@@ -24,6 +24,7 @@ from tocsin.index.segments.stored_subscriptions import (
     read_rows,
     to_arrays,
 )
+from tocsin.index.segments.until_index import build_until_index
 from tocsin.index.storage import files
 from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, pack_arrays, write_arrays
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -260,6 +261,8 @@ def _build_content(
         name, arrays = engine.name + ENGINE_SUFFIX, content.to_arrays()
     else:
         name, arrays = engine.name, {f"engine/{part}": array for part, array in content.items()}
+    if rows.policies is not None:
+        arrays |= build_until_index(engine, subscriptions, statistics, options)
     if statistics is not None and len(rows) >= STATISTICS_FROM:
         arrays[STATISTICS] = np.frombuffer(encode(statistics), np.uint8)
     notes = {"engine": name, WORD_RULES: str(REVISION)} | ({SHARD: str(shard)} if shard else {})

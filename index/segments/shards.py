@@ -21,20 +21,25 @@ class Shard(NamedTuple):
 
 
 def shard_numbers(ids: ByteRows, shards: int) -> npt.NDArray[np.int64]:
-    """Return the shard number of each UTF-8 id.
+    """Return the shard number of each UTF-8 id."""
+    if shards == 1:
+        return np.zeros(len(ids), np.int64)
+    return (id_hashes(ids) % np.uint64(shards)).astype(np.int64)
+
+
+def id_hashes(ids: ByteRows) -> npt.NDArray[np.uint64]:
+    """Return the hash of each UTF-8 id. Its remainder is the id's shard.
 
     The hash is part of the index format. It is FNV-1a (`ByteRows.hashes`) followed by the MurmurHash3 finaliser, which
     is needed because the low bits of FNV-1a depend on few bits of the input.
     """
-    if shards == 1:
-        return np.zeros(len(ids), np.int64)
     mixed = ids.hashes()
     mixed ^= mixed >> np.uint64(33)
     mixed *= np.uint64(0xFF51AFD7ED558CCD)
     mixed ^= mixed >> np.uint64(33)
     mixed *= np.uint64(0xC4CEB9FE1A85EC53)
     mixed ^= mixed >> np.uint64(33)
-    return (mixed % np.uint64(shards)).astype(np.int64)
+    return mixed
 
 
 def check_shards(directory: AnyPath | IndexDirectory, manifest: Manifest, shards: int) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache, cached_property
 from typing import Any, Literal, NamedTuple
 
@@ -78,6 +78,8 @@ class StoredSubscriptions:
         The output topics' names, or empty rows. None stands for a column of empty rows.
     policies
         The alert policies as canonical JSON, or None if no subscription has one.
+    paused
+        The ordinals of the paused subscriptions, ascending.
     """
 
     ids: ByteRows
@@ -85,6 +87,7 @@ class StoredSubscriptions:
     labels: ByteRows
     topics: ByteRows | None = None
     policies: ByteRows | None = None
+    paused: npt.NDArray[np.uint32] = field(default_factory=lambda: np.zeros(0, np.uint32))
 
     @classmethod
     def of(cls, subscriptions: Sequence[Subscription]) -> StoredSubscriptions:
@@ -99,6 +102,7 @@ class StoredSubscriptions:
             ByteRows.of([_labels_encoder.encode(s.labels) if s.labels else b"" for s in subscriptions]),
             ByteRows.of([(s.topic or "").encode() for s in subscriptions]) if has_topics else None,
             ByteRows.of(list(map(cache(encode_policy), policies))) if policies else None,
+            np.array([ordinal for ordinal, s in enumerate(subscriptions) if s.paused], np.uint32),
         )
 
     @classmethod
@@ -108,12 +112,15 @@ class StoredSubscriptions:
         policies = [t.policies for t in tables if t.policies is not None]
         if 0 < len(policies) < len(tables):
             raise ValueError("segments with alert policies cannot be merged with others")
+        starts = np.cumsum([0, *map(len, tables)])
+        paused = [start + t.paused for start, t in zip(starts, tables, strict=False)]
         return cls(
             ByteRows.concatenate([t.ids for t in tables]),
             PackedRows.concatenate([t.bodies for t in tables]),
             ByteRows.concatenate([t.labels for t in tables]),
             ByteRows.concatenate([t.topic_rows for t in tables]) if has_topics else None,
             ByteRows.concatenate(policies) if policies else None,
+            np.concatenate([starts[:0], *paused]).astype(np.uint32),
         )
 
     def __len__(self) -> int:
@@ -141,8 +148,9 @@ class StoredSubscriptions:
     def take(self, ordinals: npt.NDArray[np.integer]) -> StoredSubscriptions:
         """Copy the given rows, in the given order."""
         ids, bodies, labels = self.ids.take(ordinals), self.bodies.take(ordinals), self.labels.take(ordinals)
-        optional = (None if column is None else column.take(ordinals) for column in (self.topics, self.policies))
-        return StoredSubscriptions(ids, bodies, labels, *optional)
+        topics, policies = (None if rows is None else rows.take(ordinals) for rows in (self.topics, self.policies))
+        paused = np.flatnonzero(np.isin(ordinals, self.paused)).astype(np.uint32)
+        return StoredSubscriptions(ids, bodies, labels, topics, policies, paused)
 
     def subscription(self, ordinal: int) -> Subscription:
         """Decode one subscription."""
@@ -154,6 +162,7 @@ class StoredSubscriptions:
             labels=_labels_decoder.decode(labels) if labels else {},
             topic=self.topic_rows[ordinal].decode() or None,
             alert=None if self.policies is None else decode_policy(self.policies[ordinal]),
+            paused=ordinal in self.paused,
             **body,
         )
 
@@ -180,6 +189,8 @@ class StoredSubscriptions:
                     policy,
                 )
             )
+        for ordinal in self.paused.tolist():
+            found[ordinal] = msgspec.structs.replace(found[ordinal], paused=True)
         return found
 
 
@@ -217,6 +228,8 @@ def to_arrays(rows: StoredSubscriptions) -> dict[str, npt.NDArray[Any]]:
         arrays |= {"topics/data": rows.topics.data, "topics/offsets": rows.topics.small().offsets}
     if rows.policies is not None:
         arrays |= {"policies/data": rows.policies.data, "policies/offsets": rows.policies.small().offsets}
+    if len(rows.paused):
+        arrays["paused"] = rows.paused
     return arrays
 
 
@@ -231,11 +244,11 @@ def read_rows(file: ArrayFile) -> StoredSubscriptions:
         bodies = ByteRows(arrays["bodies/data"], arrays["bodies/offsets"])
     offsets = arrays["labels/offsets"]
     labels = ByteRows(arrays["labels/data"], offsets) if len(offsets) > 1 else _empty_rows(len(ids))
-    optional = (
+    topics, policies = (
         ByteRows(arrays[f"{name}/data"], arrays[f"{name}/offsets"]) if f"{name}/data" in arrays else None
         for name in ("topics", "policies")
     )
-    return StoredSubscriptions(ids, bodies, labels, *optional)
+    return StoredSubscriptions(ids, bodies, labels, topics, policies, arrays.get("paused", np.zeros(0, np.uint32)))
 
 
 def _empty_rows(count: int) -> ByteRows:

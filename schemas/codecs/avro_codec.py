@@ -148,9 +148,9 @@ def encode_event_avro(event: Event) -> bytes:
 
 
 def encode_subscription_avro(subscription: Subscription) -> bytes:
-    """Encode a subscription with ``subscription.avsc``, without a registry prefix. It has no topic and no policy."""
-    for name in ("topic", "alert"):
-        if getattr(subscription, name) is not None:
+    """Encode a subscription with ``subscription.avsc``, without a registry prefix. It lacks the newer fields."""
+    for name in ("topic", "alert", "paused"):
+        if getattr(subscription, name) not in (None, False):
             raise ValidationError(
                 "subscription.unknown_member", f"subscription.avsc has no {name}; use JSON", f"$.{name}"
             )

@@ -10,13 +10,21 @@ from tocsin.schemas.codecs.json_leaves import get_leaf_cache
 from tocsin.schemas.codecs.json_syntax import json_error, parse
 from tocsin.schemas.codecs.wire_errors import subscription_error
 from tocsin.schemas.codecs.wire_expression import encode_expression, expression_of
-from tocsin.schemas.codecs.wire_subscription import SubscriptionFields, Warn, as_time, max_json_depth, to_subscription
+from tocsin.schemas.codecs.wire_subscription import (
+    SubscriptionFields,
+    Warn,
+    as_time,
+    max_json_depth,
+    to_subscription,
+    until_subscription,
+)
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Subscription
-from tocsin.schemas.validation.likely_mistakes import find_likely_mistakes, find_policy_mistakes
+from tocsin.schemas.validation.likely_mistakes import find_likely_mistakes
+from tocsin.schemas.validation.policy_warnings import find_policy_mistakes
 from tocsin.schemas.values import WEIGHT_SUM_LIMIT
 
 __all__ = ["decode_event", "decode_id", "decode_subscription", "encode_event", "encode_subscription"]
@@ -97,7 +105,9 @@ def decode_subscription(
         for message in find_likely_mistakes(subscription.expression):
             warn(message)
     if warn is not None and subscription.alert is not None:
-        for message in find_policy_mistakes(subscription.alert):
+        until = until_subscription(subscription)
+        tree = None if until is None else until.expression
+        for message in find_policy_mistakes(subscription.alert, subscription.expression, tree):
             warn(message)
     return subscription
 
@@ -168,5 +178,6 @@ def encode_subscription(subscription: Subscription) -> bytes:
             labels=subscription.labels or None,
             topic=subscription.topic,
             alert=None if subscription.alert is None else format_policy(subscription.alert),
+            paused=subscription.paused or None,
         )
     )

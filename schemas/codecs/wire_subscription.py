@@ -15,7 +15,7 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.functions.instants import EPOCH, parse_instant, to_datetime
 from tocsin.schemas.functions.texts import analyser
-from tocsin.schemas.limits import Limits, describe_value
+from tocsin.schemas.limits import NO_LIMITS, Limits, describe_value
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.validation.check import check_subscription
 from tocsin.schemas.validation.cost import CostMeter
@@ -58,6 +58,7 @@ class SubscriptionFields(msgspec.Struct, kw_only=True, forbid_unknown_fields=Tru
     strict: bool | None = None
     topic: str | None = None
     alert: Any = None
+    paused: bool | None = None
 
 
 def to_subscription(
@@ -112,6 +113,7 @@ def to_subscription(
         labels=members.labels or {},
         topic=members.topic,
         alert=None if members.alert is None else parse_policy(members.alert, limits),
+        paused=bool(members.paused),
     )
     try:
         check_subscription(subscription, limits, _TREE, magnitude)
@@ -119,10 +121,27 @@ def to_subscription(
         if source in ("event_pattern", "bool_query") and error.path.startswith(_TREE):
             raise ValidationError(error.code, error.message, f"$.{source}") from None
         raise _with_text_position(error, members.filter) from None
+    if subscription.alert is not None and subscription.alert.until:
+        _check_until(subscription.alert.until, limits)
     if warn is not None:
         for message in warnings:
             warn(message)
     return subscription
+
+
+def until_subscription(subscription: Subscription) -> Subscription | None:
+    """Return the filter ``until`` of a valid subscription's policy as a subscription, or None if there is none."""
+    if subscription.alert is None or not subscription.alert.until:
+        return None
+    tree, _ = _parse(subscription.alert.until, NO_LIMITS, "all")
+    return Subscription(subscription.id, tree, not_before=subscription.not_before, not_after=subscription.not_after)
+
+
+def _check_until(text: str, limits: Limits) -> None:
+    try:
+        to_subscription("", SubscriptionFields(filter=text), None, limits)
+    except ValidationError as error:
+        raise ValidationError(error.code, error.message, error.path.replace("$.filter", "$.alert.until")) from None
 
 
 def max_json_depth(limits: Limits) -> int:

@@ -6,7 +6,6 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.expression import Attribute, Derive, Expression, Glob, Matches
 from tocsin.schemas.predicates import iterate_leaves
 
@@ -17,9 +16,6 @@ _GLOB_SPECIAL: Final = "*?[]\\!^-"
 _DRIVE_AND_WILDCARD: Final = re.compile(r"[A-Za-z]:\\([*?])")
 _POSITION: Final = re.compile(r"\.\d{1,2}(?=\.|\Z)|\[(?:-?\d+|\*)?\]")
 """A longer number is likelier a key, such as a status code or a year."""
-
-_NO_ATTRIBUTE: Final = re.compile(r"\w\(.*\)\Z|(?:\A|\.)\*\Z|\A\$(?!key\Z|topic\Z|headers\.)")
-"""A function call, a wildcard, or a name with ``$`` that is none of a record's."""
 
 _CASE_FUNCTIONS: Final[dict[str, Callable[[str], str]]] = {"lower": str.lower, "words": str.lower, "upper": str.upper}
 _KEEP_CASE: Final = ("substring", "unaccent")
@@ -37,7 +33,7 @@ def find_likely_mistakes(expression: Expression) -> list[str]:
         for field in leaf.traits.inputs:
             name = getattr(leaf, field)
             if name is not None and not (type(name) is str and name.isidentifier()):
-                if message := _position(name):
+                if message := describe_position(name):
                     messages[message] = None
                 if field == "attribute" and type(name) is Derive and (message := _wrong_case(leaf, name)):
                     messages[message] = None
@@ -48,19 +44,8 @@ def find_likely_mistakes(expression: Expression) -> list[str]:
     return list(messages)[:MAX_WARNINGS]
 
 
-def find_policy_mistakes(policy: AlertPolicy) -> Iterator[str]:
-    """Yield a message for each name in a policy that is probably no attribute, and so is absent from every event."""
-    for name in (*policy.per, policy.distinct):
-        if _NO_ATTRIBUTE.search(name):
-            yield (
-                f"the alert policy reads {name!r:.80} as the name of a field; it takes no functions or wildcards, and "
-                "a record's own attributes are $key, $topic and $headers.NAME"
-            )
-        elif message := _position(name):
-            yield message
-
-
-def _position(attribute: Attribute) -> str | None:
+def describe_position(attribute: Attribute) -> str | None:
+    """Return a message if a part of a name looks like a position in an array."""
     while isinstance(attribute, Derive):
         attribute = attribute.of
     if (found := _POSITION.search(attribute)) is None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from tocsin.index.api.matcher import Matcher
-    from tocsin.index.api.results import Alert, Explanation, Match, PredicateResult, Subscription
+    from tocsin.index.api.results import Alert, Explanation, Incident, Match, PredicateResult, Subscription
     from tocsin.schemas.errors import TocsinError, ValidationError
     from tocsin.schemas.filters.printer import format_filter
     from tocsin.schemas.functions.texts import set_analyser
@@ -29,6 +29,7 @@ __all__ = [
     "Client",
     "DeadLetter",
     "Explanation",
+    "Incident",
     "Limits",
     "Match",
     "MatchCount",
@@ -56,6 +57,7 @@ _MODULES = {
     "Client": "stream.client.client",
     "DeadLetter": "stream.client.results",
     "Explanation": "index.api.results",
+    "Incident": "index.api.results",
     "Limits": "schemas.limits",
     "Match": "index.api.results",
     "MatchCount": "stream.counts.store",

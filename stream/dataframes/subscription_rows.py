@@ -18,7 +18,18 @@ from tocsin.stream.dataframes.event_columns import JSON_OPTIONS, require_distinc
 ErrorHandler = Callable[[str, ValidationError], object]
 
 CONDITIONS = ("filter", "event_pattern", "bool_query")
-FIELDS = (*CONDITIONS, "dialect", "priority", "mode", "threshold", "not_before", "not_after", "labels", "alert")
+FIELDS = (
+    *CONDITIONS,
+    "dialect",
+    "priority",
+    "mode",
+    "threshold",
+    "not_before",
+    "not_after",
+    "labels",
+    "alert",
+    "paused",
+)
 """The fields of a subscription record that can be columns."""
 
 _decode_body = msgspec.json.Decoder(dict[str, Any]).decode

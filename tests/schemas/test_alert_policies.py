@@ -32,13 +32,61 @@ def test_a_policy_survives_encoding(condition):
     ("name", "is_suspect"),
     [
         *((name, True) for name in ("lower(host)", "a.*", "*", "$kye", "$headers", "hosts[0]")),
+        *((name, True) for name in ("host.keyword", "a,b", "x")),
         *((name, False) for name in ("host", "a.b", "$key", "$topic", "$headers.tenant", "load (max)")),
     ],
 )
 def test_a_name_that_is_probably_no_attribute_gets_a_warning(name, is_suspect):
-    warnings, record = [], {"filter": "x = 1", "alert": {"per": [name], "cooldown": "1m"}}
+    warnings, record = [], {"filter": "x.y = 1", "alert": {"per": [name], "cooldown": "1m"}}
     decode_subscription("a", json.dumps(record).encode(), warn=warnings.append)
     assert len(warnings) == is_suspect
+
+
+@pytest.mark.parametrize(
+    ("given", "canonical"),
+    [
+        ({"per": "host", "cooldown": "1h30m"}, {"per": ["host"], "cooldown": "90m"}),
+        ({"on_change": True, "until": "x<1", "repeat": "1w"}, {"on_change": True, "until": "x<1", "repeat": "7d"}),
+        *(
+            ({"changed": "v", "by": by}, {"changed": "v", "by": form})
+            for by, form in [("5.0", 5), (0.5, 0.5), (-5, "-5"), ("+05", "+5"), ("10.0%", "10%"), (1e-7, 1e-7)]
+        ),
+        ({"silence": "1m", "expect": True}, {"silence": "1m", "expect": True}),
+        ({"silence": "1m", "expect": False}, {"silence": "1m"}),
+        (
+            {"per": "k", "silence": "1m", "expect": [{"k": 1.0}, {"k": [1]}, {"k": True}, {"k": ["b", "a"]}]},
+            {"per": ["k"], "silence": "1m", "expect": [{"k": ["a", "b"]}, {"k": 1}, {"k": True}]},
+        ),
+    ],
+)
+def test_an_option_has_a_canonical_form(given, canonical):
+    policy = decoded(given).alert
+    assert encode_policy(policy) == json.dumps(canonical, separators=(",", ":")).replace("e-07", "e-7").encode()
+    assert decode_policy(encode_policy(policy)) == policy
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "is_suspect"),
+    [
+        ("tenant = 'a' and load > 90", {"per": "host"}, True),
+        ("tenant = 'a' and load > 90", {"per": "host", "until": "load <= 90"}, True),
+        ("tenant = 'a' and load > 90", {"per": "host", "until": "tenant = 'a' and load <= 90"}, False),
+        ("tenant = 'a' and load > 90", {"per": ["host", "tenant"]}, False),
+        ("state = 'down'", {"per": "host"}, False),
+    ],
+)
+def test_an_equality_that_does_not_select_the_events_which_end_a_run_gets_a_warning(text, options, is_suspect):
+    warnings, record = [], {"filter": text, "alert": {"on_change": True} | options}
+    decode_subscription("a", json.dumps(record).encode(), warn=warnings.append)
+    assert ["'tenant'" in message and "until" in message for message in warnings] == [True] * is_suspect
+
+
+def test_a_paused_subscription_survives_json_but_not_avro():
+    paused = decoded(None, filter="x = 1", paused=True)
+    assert paused.paused
+    assert decode_subscription("a", encode_subscription(paused)) == paused
+    with pytest.raises(ValidationError, match="has no paused; use JSON"):
+        encode_subscription_avro(paused)
 
 
 def test_avro_cannot_drop_a_policy():
@@ -59,7 +107,29 @@ def test_avro_cannot_drop_a_policy():
         ({"cooldown": "0s"}, "alert.option", "from 1s to 3650d"),
         ({"cooldown": "3651d"}, "alert.option", "from 1s to 3650d"),
         ({"silence": "forever"}, "alert.option", 'such as "30s"'),
-        ({"cooldown": "1m", "per": "host"}, "alert.option", "a list of at most 4"),
+        ({"cooldown": "1m", "per": 7}, "alert.option", "a list of at most 4"),
+        *(({"cooldown": text}, "alert.option", 'such as "30s"') for text in ("", "30m1h", "1h1h", "1h 30m")),
+        ({"on_change": True, "until": "x <"}, "filter.syntax", r"alert\.until, line 1"),
+        ({"on_change": True, "until": " "}, "alert.option", "use a filter"),
+        ({"until": "x = 2", "cooldown": "1m"}, "alert.combination", "until needs on_change"),
+        ({"repeat": "1m", "cooldown": "1m"}, "alert.combination", "repeat needs on_change"),
+        ({"by": 5, "cooldown": "1m"}, "alert.combination", "by needs changed"),
+        *(({"changed": "v", "by": by}, "alert.option", "other than 0") for by in (0, "0%", "5 %", True, "1e999", [])),
+        ({"changed": "v", "silence": "1m"}, "alert.combination", "combined with silence"),
+        ({"expect": True, "cooldown": "1m"}, "alert.combination", "expect needs silence"),
+        ({"silence": "1m", "expect": True, "per": "k"}, "alert.combination", "list the keys"),
+        ({"silence": "1m", "expect": [{"k": 1}]}, "alert.combination", "use true"),
+        *(
+            ({"silence": "1m", "per": "k", "expect": keys}, "alert.option", message)
+            for keys, message in [
+                ([], "a list of keys"),
+                (["a"], "exactly the fields of per"),
+                ([{"k": 1, "j": 1}], "exactly the fields of per"),
+                ([{"k": {"a": 1}}], "strings, numbers or booleans"),
+                ([{"k": "a" * 2000}], "at most 1,024"),
+                ([{"k": n} for n in range(1001)], "has 1,001 keys"),
+            ]
+        ),
         ({"cooldown": "1m", "per": list("abcde")}, "alert.option", "a list of at most 4"),
         ({"cooldown": "1m", "per": [["a"]]}, "alert.option", "the name of an attribute"),
         ({"cooldown": "1m", "per": ["a" * 257]}, "attribute.too_long", "at most 256"),

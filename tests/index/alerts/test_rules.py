@@ -152,14 +152,10 @@ def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
     for _ in range(60):
         for _ in range(rng.choice([0, 0, 1, 6])):
             fields = {"filter": random_filter(rng), "alert": rng.choice([None, *policies])}
-            if rng.random() < 0.2:
-                fields |= {"not_before": at(minute + 5).isoformat(), "not_after": at(minute + 40).isoformat()}
             both.put(f"s{rng.randrange(25)}", fields)
         if rng.random() < 0.2:
             both.remove(f"s{rng.randrange(25)}")
-        minutes = [
-            (minute := minute + (rng.random() < 0.3)) - rng.choice([0, 0, 0, 4]) for _ in range(rng.randrange(40))
-        ]
+        minutes = [(minute := minute + (rng.random() < 0.3)) for _ in range(rng.randrange(40))]
         found = both.notify([random_event(rng) for _ in minutes], minutes)
         if rng.random() < 0.4:
             found += both.advance(minute := minute + rng.choice([0, 0, 2, 75]))

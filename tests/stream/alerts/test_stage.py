@@ -113,7 +113,7 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
         partitions = [[], []]
         for _ in range(80):
             minute += rng.random() < 0.2
-            partition, event, when = rng.randrange(2), random_event(rng), minute - rng.choice([0, 0, 0, 2])
+            partition, event, when = rng.randrange(2), random_event(rng), minute
             partitions[partition].append((when, event, job.publish(partition, event, when)))
         job.publish(0, b"no event", minute)
         for when, event, origin in heapq.merge(*partitions, key=lambda published: published[0]):

@@ -1,0 +1,115 @@
+"""Warnings about alert policies that are valid, but probably do not give the intended alerts."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from tocsin.schemas.alerts import AlertPolicy
+from tocsin.schemas.expression import And, Attribute, Derive, Exists, Expression, In, Leaf, Not, Or
+from tocsin.schemas.functions.instants import to_datetime
+from tocsin.schemas.predicates import inputs_of, iterate_leaves
+from tocsin.schemas.traits import Reads
+from tocsin.schemas.validation.likely_mistakes import describe_position, find_likely_mistakes
+
+_NO_ATTRIBUTE: Final = re.compile(r"\w\(.*\)\Z|(?:\A|\.)\*\Z|\A\$(?!key\Z|topic\Z|headers\.)")
+"""A function call, a wildcard, or a name with ``$`` that is none of a record's."""
+
+
+def find_policy_mistakes(policy: AlertPolicy, expression: Expression, until: Expression | None) -> Iterator[str]:
+    """Yield the likely mistakes of a policy, given the subscription's filter and the policy's ``until``."""
+    tested = _attributes(expression)
+    for name in filter(None, (*policy.per, policy.distinct, policy.changed)):
+        if message := _describe_name(name, tested):
+            yield message
+    if until is not None:
+        yield from (f"in until, {message}" for message in find_likely_mistakes(until))
+    leaves = list(_outer_leaves(expression))
+    if policy.on_change and len(leaves) > 1:
+        covered = {*policy.per, *(() if until is None else _attributes(until))}
+        selecting = (_base_name(leaf.attribute) for leaf in leaves if isinstance(leaf, In))
+        if (uncovered := next((name for name in selecting if name not in covered), None)) is not None:
+            yield (
+                f"an event with another value of {uncovered!r:.80} can end a run; if that attribute selects the "
+                f"source, repeat its condition in {'until' if until else 'the option until'}, or add it to per"
+            )
+
+
+def compared_attributes(expression: Expression) -> set[str]:
+    """Return the attributes whose values a filter compares. An event that lacks one is probably of another kind."""
+    leaves = (leaf for leaf in _outer_leaves(expression) if leaf.traits.conditions is None)
+    comparing = (leaf for leaf in leaves if leaf.traits.reads in (Reads.VALUES, Reads.TIME) and _compares(leaf))
+    return {_base_name(attribute) for leaf in comparing for attribute in inputs_of(leaf).values()}
+
+
+def describe_late_events(count: int, newest: int) -> str:
+    """Return the warning about ignored events. ``newest`` is the time that made one late, in microseconds."""
+    moment = to_datetime(newest)
+    return (
+        f"{count:,} late event{' was' if count == 1 else 's were'} ignored, because the policy had already seen the "
+        f"time {newest if moment is None else moment.isoformat()}; if that time is wrong, change the policy's epoch, "
+        "and otherwise send the events in order or lengthen the grace period"
+    )
+
+
+def describe_unrelated_ends(count: int) -> str:
+    """Return the warning about runs that were ended by events which lack an attribute that the filter compares."""
+    return (
+        f"{count:,} run{' was' if count == 1 else 's were'} ended by an event that lacks an attribute which the "
+        "filter compares; to ignore such events, say in the option until which events end a run"
+    )
+
+
+def describe_object(name: str, field: str) -> str:
+    """Return the warning about a policy that names an object, of which ``field`` is a part."""
+    return (
+        f"the alert policy reads {name!r:.80}, which is an object and has no value, so all events count as the same; "
+        f"name one of its fields, such as {field!r:.80}"
+    )
+
+
+def _describe_name(name: str, tested: set[str]) -> str | None:
+    """Return why a name in a policy is probably absent from every event."""
+    opening = f"the alert policy reads {name!r:.80} as the name of"
+    if _NO_ATTRIBUTE.search(name):
+        return (
+            f"{opening} a field; it takes no functions or wildcards, and a record's own attributes are $key, $topic "
+            "and $headers.NAME"
+        )
+    if name in tested:
+        return None
+    if "," in name:
+        return f"{opening} one field, with the comma; for several, use a list"
+    if name.endswith(".keyword"):
+        return f"{opening} a field, but events have no .keyword; write {name.removesuffix('.keyword')!r:.80}"
+    if fields := sorted(other for other in tested if other.startswith(f"{name}.")):
+        return describe_object(name, fields[0])
+    return describe_position(name)
+
+
+def _compares(leaf: Leaf) -> bool:
+    return not leaf.traits.is_negative and not isinstance(leaf, Exists)
+
+
+def _attributes(expression: Expression) -> set[str]:
+    return {_base_name(attribute) for leaf in iterate_leaves(expression) for attribute in inputs_of(leaf).values()}
+
+
+def _outer_leaves(expression: Expression) -> Iterator[Leaf]:
+    """Yield the leaves from left to right, without those that are nested in another."""
+    pending = [expression]
+    while pending:
+        node = pending.pop()
+        if isinstance(node, And | Or):
+            pending += reversed(node.args)
+        elif isinstance(node, Not):
+            pending.append(node.arg)
+        else:
+            yield node
+
+
+def _base_name(attribute: Attribute) -> str:
+    while isinstance(attribute, Derive):
+        attribute = attribute.of
+    return attribute
