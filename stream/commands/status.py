@@ -81,6 +81,8 @@ def _lines(report: Status) -> Iterator[tuple[str, str]]:
         yield "endpoint", report.endpoint
     for group in report.groups or ():
         yield group.topic, _group(group)
+    if report.subscription_lag:
+        yield "subscription lag", f"{format_count(report.subscription_lag, 'offset')} not in effect yet"
     if report.kafka is not None:
         yield "kafka", report.kafka
     if (index := report.index) is None:

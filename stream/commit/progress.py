@@ -9,6 +9,9 @@ from collections import Counter
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.offsets import Offsets, covers
 
+MAX_DRIVER_RECORDS = 1_000
+"""The driver indexes at most this many offsets of the subscriptions topic at once. More are worth a Spark job."""
+
 
 class Stopping(Exception):
     """Aborts a micro-batch because the job is stopping. The micro-batch is replayed at the next start."""
@@ -32,6 +35,7 @@ class IndexProgress:
         self._version = version
         self._indexed = dict(absorbed)
         self._stopping = False
+        self._demanded: Offsets = {}
         self._restarts = 0
         self._partition_steps = Counter[int]()
         self._common_steps = 0
@@ -97,6 +101,21 @@ class IndexProgress:
             if self._stopping:
                 raise Stopping
 
+    def await_demand(self, seconds: float) -> bool:
+        """Wait up to ``seconds`` until a thread has begun to wait for offsets that are not indexed; return if one has.
+
+        Raises
+        ------
+        Stopping
+            The job is stopping.
+        """
+        with self._changed:
+            self._changed.wait_for(lambda: self._stopping or not covers(self._indexed, self._demanded), seconds)
+            if self._stopping:
+                raise Stopping
+            demanded, self._demanded = self._demanded, {}
+            return not covers(self._indexed, demanded)
+
     def pause(self, seconds: float) -> None:
         """Sleep for ``seconds`` because an external service is unavailable, and restart the timeouts of all waiters.
 
@@ -146,6 +165,9 @@ class IndexProgress:
         with self._changed:
             awaited = self._partitions_behind(end)
             seen_steps, seen_restarts = self._count_steps(awaited), self._restarts
+            if awaited:
+                self._demanded = end
+                self._changed.notify_all()
             while awaited:
                 left = deadline - time.monotonic()
                 if self._stopping:

@@ -13,6 +13,7 @@ from tocsin.stream.config.setting_types import (
     INT32_MAX,
     Format,
     Partitioner,
+    Seconds,
     Text,
     TopicName,
     TopicNames,
@@ -162,6 +163,13 @@ class Subscriptions(msgspec.Struct, frozen=True, kw_only=True):
             "events are matched without those records until the transaction ends. 0 disables the wait.",
         ),
     ] = 5.0
+    max_wait_seconds: Annotated[
+        Seconds | None,
+        Meta(
+            description="How long events wait for earlier subscription changes, as during an import. They are then "
+            "matched against the latest complete version of the index, which gives up causality. Unset: no limit."
+        ),
+    ] = None
 
 
 class Notifications(msgspec.Struct, frozen=True, kw_only=True):

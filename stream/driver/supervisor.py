@@ -128,4 +128,5 @@ class Supervisor:
             sum(entry.alive for entry in manifest.segments),
             len(manifest.segments),
             self.queries.spark_ms(),
+            lag(subscriptions_end, indexed),
         )

@@ -38,6 +38,8 @@ class AcknowledgedEnd:
         Sleeps for some seconds, or raises to abort the micro-batch.
     say
         Logs that a transaction is no longer waited for.
+    setting
+        The setting of ``[subscriptions]`` that ``patience`` comes from.
     """
 
     def __init__(
@@ -47,6 +49,7 @@ class AcknowledgedEnd:
         patience: float,
         sleep: Callable[[float], None],
         say: LogFunction,
+        setting: str = "open_transaction_seconds",
     ) -> None:
         self._ends = ends
         self._at_startup = subscriptions
@@ -54,6 +57,7 @@ class AcknowledgedEnd:
         self._patience = patience
         self._sleep = sleep
         self._log = say
+        self._setting = setting
         self._skipped: Offsets = {}
 
     def __call__(self) -> Offsets:
@@ -84,6 +88,6 @@ class AcknowledgedEnd:
         self._skipped |= blocked
         places = ", ".join(f"partition {p} at offset {offset:,}" for p, offset in sorted(blocked.items()))
         self._log(
-            f"a transaction on {self._topic} has been open for longer than subscriptions.open_transaction_seconds, "
+            f"a transaction on {self._topic} has been open for longer than subscriptions.{self._setting}, "
             f"{self._patience:g} s ({places}): until it ends, events are matched without later subscription changes"
         )

@@ -113,7 +113,12 @@ class Metrics:
 
 
 def format_line(
-    snapshot: MetricsSnapshot, lag: int, subscriptions: int, tail: int, catch_up: float | None = None
+    snapshot: MetricsSnapshot,
+    lag: int,
+    subscriptions: int,
+    tail: int,
+    catch_up: float | None = None,
+    subscription_lag: int = 0,
 ) -> str:
     """Format a snapshot as the metrics line of the log.
 
@@ -127,6 +132,8 @@ def format_line(
         The numbers of live subscriptions and of segments in the index.
     catch_up
         The estimate from `CatchUp.seconds`.
+    subscription_lag
+        Offsets of the subscriptions topic that are not yet indexed.
     """
     seconds = max(snapshot.seconds, 1e-9)
     counts = snapshot.counts
@@ -136,6 +143,8 @@ def format_line(
         f"index v{snapshot.version} with {format_count(subscriptions, 'subscription')} in "
         f"{format_count(tail, 'segment')}"
     )
+    if subscription_lag:
+        text += f", subscription lag {subscription_lag:,}"
     if snapshot.batches:
         wait, spark, commit = (
             ns / snapshot.batches / 1e6 for ns in (snapshot.wait_ns, snapshot.spark_ns, snapshot.commit_ns)

@@ -25,6 +25,7 @@ class MetricsRecord(msgspec.Struct):
     segments: int
     metrics: metrics.MetricsSnapshot
     spark_ms: dict[str, int]
+    subscription_lag: int = 0
 
 
 class Reporter:
@@ -64,13 +65,20 @@ class Reporter:
         return time.monotonic() >= self._due
 
     def report(
-        self, snapshot: metrics.MetricsSnapshot, lag: int, subscriptions: int, segments: int, spark_ms: dict[str, int]
+        self,
+        snapshot: metrics.MetricsSnapshot,
+        lag: int,
+        subscriptions: int,
+        segments: int,
+        spark_ms: dict[str, int],
+        subscription_lag: int = 0,
     ) -> None:
         """Log the metrics, and append them to the metrics file if there is one."""
         self._due = time.monotonic() + self._interval
         left = self._catch_up.seconds(lag, time.monotonic())
-        record = MetricsRecord(time.time(), lag, left, subscriptions, segments, snapshot, spark_ms)
-        self._write(metrics.format_line(snapshot, lag, subscriptions, segments, left), {"metrics": record})
+        record = MetricsRecord(time.time(), lag, left, subscriptions, segments, snapshot, spark_ms, subscription_lag)
+        line = metrics.format_line(snapshot, lag, subscriptions, segments, left, subscription_lag)
+        self._write(line, {"metrics": record})
         if self._file is not None:
             self._append(self._file, msgspec.json.encode(record) + b"\n")
 

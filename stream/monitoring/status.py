@@ -88,6 +88,7 @@ class Status(msgspec.Struct):
     """A job's status. Unavailable parts are None; ``kafka`` and ``index_error`` then hold the error messages.
 
     While the brokers do not answer, the job is neither ``alive`` nor ``ready``, whatever it reports itself.
+    ``subscription_lag`` counts the offsets of the subscriptions topic that are not in effect.
     """
 
     job: str
@@ -102,6 +103,7 @@ class Status(msgspec.Struct):
     index_error: str | None = None
     rates: Rates | None = None
     stalled_seconds: float | None = None
+    subscription_lag: int | None = None
 
 
 def status_of(settings: Settings, endpoint: str | None = None) -> Status:
@@ -137,10 +139,17 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
         status.kafka = str(error)
         if status.alive and isinstance(error, BrokersUnreachable):
             status.alive, status.ready, status.state = False, False, "running, but Kafka does not answer"
+    indexed = None
     try:
-        status.index = _index(place.address)
+        manifest = latest(place.address)
+        status.index = _index(manifest)
+        indexed = manifest.absorbed if manifest.version or held is not None else None
     except TocsinError as error:
         status.index_error = str(error)
+    if status.groups:
+        group = status.groups[-1]  # it is ahead of an index that is being rebuilt
+        reached = group if indexed is None else msgspec.structs.replace(group, committed=indexed)
+        status.subscription_lag = sum(reached.behind().values())
     return status
 
 
@@ -286,9 +295,8 @@ def _group(ends: clients.BrokerMetadata, group: str, topic: str, committed: Offs
     return status
 
 
-def _index(address: str) -> IndexStatus | None:
+def _index(manifest: Manifest) -> IndexStatus | None:
     """Return the size of the latest index version, or None if this host sees no index."""
-    manifest: Manifest = latest(address)
     entries = manifest.segments
     if not manifest.version:
         return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from time import perf_counter_ns
 from typing import TYPE_CHECKING
 
@@ -24,6 +24,7 @@ from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.match_passes import MatchPasses
 from tocsin.stream.queries.task_commits import Rows, TaskCommits
+from tocsin.stream.queries.wait_limit import WaitLimit
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.workers import matcher, rows
 from tocsin.stream.workers.rows import Kind
@@ -40,7 +41,8 @@ class EventBatches(QueryBatches):
     then reads the end of the subscriptions topic and waits until that is indexed. It pins the latest version to the
     micro-batch's number, so that all of its tasks can open that version. A replay after a restart pins again.
 
-    Without ``tasks``, the driver commits all output. Without ``size``, the limit on a micro-batch is fixed.
+    Without ``tasks``, the driver commits all output. Without ``size``, the limit on a micro-batch is fixed. Without
+    ``wait_limit``, events wait for as long as indexing makes progress.
     """
 
     task: matcher.MatchTask
@@ -52,6 +54,7 @@ class EventBatches(QueryBatches):
     barrier: Barrier = field(default_factory=Barrier)
     alerts: AlertFeed | None = None
     findings: FindingLog | None = None
+    wait_limit: WaitLimit | None = None
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Match and commit one micro-batch; safe to run again. The numbers are the steps of ``docs/delivery.md``."""
@@ -99,10 +102,10 @@ class EventBatches(QueryBatches):
         """Advance the alert clock between micro-batches if that is due. Like events, it waits for the subscriptions."""
         if self.alerts is not None:
             with self.alerts.idle() as is_due:
-                if is_due and self.progress.reaches(self.subscriptions_end(), self.causality_timeout):
-                    with self.barrier.passed(self.progress, self.say):
-                        version = latest_since(self.task.index, self.progress.version)
-                    self.progress.published(version, {})
+                if is_due and (
+                    self.wait_limit or self.progress.reaches(self.subscriptions_end(), self.causality_timeout)
+                ):
+                    version = self._complete_version(partial(latest_since, self.task.index))
                     self.alerts.record_changes(version)
                     self.alerts.end_round()
 
@@ -121,10 +124,19 @@ class EventBatches(QueryBatches):
         return results, committed
 
     def _pinned_version(self, batch: int) -> int:
-        indexed_version = self.progress.wait_for(self.subscriptions_end(), self.causality_timeout)
-        with self.barrier.passed(self.progress, self.say):
-            version = pin_latest(self.task.index, self._owner, batch, known=indexed_version)
-        # The pinned version can be newer because of a merge, which leaves the indexed offsets unchanged.
+        if self.wait_limit is None:
+            self.progress.wait_for(self.subscriptions_end(), self.causality_timeout)
+        return self._complete_version(partial(pin_latest, self.task.index, self._owner, batch))
+
+    def _complete_version(self, latest: Callable[[int], int]) -> int:
+        """Return a version without a partial replacement. ``latest`` finds the latest version from a known one."""
+        if self.wait_limit is None:
+            with self.barrier.passed(self.progress, self.say):
+                version = latest(self.progress.version)
+        else:
+            self.wait_limit.wait(self.subscriptions_end)
+            version = self.wait_limit.choose_version(lambda: latest(self.progress.version))
+        # The version can be newer because of a merge, which leaves the indexed offsets unchanged.
         self.progress.published(version, {})
         return version
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 
 from tocsin.stream.alerts.feed import AlertFeed
@@ -22,9 +24,11 @@ from tocsin.stream.monitoring.ratification import FindingLog
 from tocsin.stream.queries.batch_size import MIN_EVENTS, BatchSize
 from tocsin.stream.queries.batches import BatchFunction
 from tocsin.stream.queries.event_query import EventBatches
+from tocsin.stream.queries.recent_records import RecentRecords
 from tocsin.stream.queries.reread import Rereader
 from tocsin.stream.queries.subscription_query import SubscriptionBatches
 from tocsin.stream.queries.task_commits import TaskCommits
+from tocsin.stream.queries.wait_limit import WaitLimit
 from tocsin.stream.startup.config_checks import event_decoding, notification_encoding, subscription_decoding
 from tocsin.stream.startup.preparation import StartupState
 from tocsin.stream.state.barrier import Barrier
@@ -60,6 +64,8 @@ class QueryPlan:
         The polling interval while the topic is idle.
     size
         Adapts ``limit`` while the query runs; None keeps it fixed.
+    close
+        Releases the handler's resources after the query has stopped.
     """
 
     topic: str
@@ -70,6 +76,7 @@ class QueryPlan:
     batches: BatchFunction
     pause_ms: int
     size: BatchSize | None = None
+    close: Callable[[], None] = lambda: None
 
 
 @dataclass(frozen=True, eq=False)
@@ -133,10 +140,14 @@ class QueryPlans:
             task,
             prepared.writer,
             prepared.state,
+            RecentRecords(self.settings, self.ends),
+            self._wait_limit,
         )
         known = prepared.progress.indexed
         limit = job.max_subscriptions_per_batch
-        return self._plan(topic, known, limit, checkpoint, batches, SUBSCRIPTIONS_PAUSE_MS)
+        return replace(
+            self._plan(topic, known, limit, checkpoint, batches, SUBSCRIPTIONS_PAUSE_MS), close=batches.close
+        )
 
     def events(self) -> QueryPlan:
         """Plan the event query. A new checkpoint starts at the committed offsets, or else at ``events.start``."""
@@ -166,7 +177,8 @@ class QueryPlans:
             encoding=notification_encoding(self.settings),
             ratify=job.ratify,
         )
-        patience = self.settings.subscriptions.open_transaction_seconds
+        if self._wait_limit is not None:
+            self._wait_limit.activate()
         batches = EventBatches(
             checkpoint,
             Rereader(self.settings, topic, checkpoint),
@@ -175,12 +187,13 @@ class QueryPlans:
             self.metrics,
             self.say,
             task,
-            AcknowledgedEnd(self.ends, prepared.topics.subscriptions, patience, prepared.progress.sleep, self.say),
+            self._acknowledged_end(),
             job.causality_timeout_seconds,
             tasks,
             size,
             counts=self.counts,
-            barrier=Barrier() if prepared.state is None else prepared.state.barrier,
+            barrier=self._barrier,
+            wait_limit=self._wait_limit,
             alerts=self.alerts,
             findings=FindingLog(self.settings, self.say),
         )
@@ -188,6 +201,24 @@ class QueryPlans:
             self.alerts.on_tick = batches.end_idle_round
         limit = job.max_events_per_batch or MIN_EVENTS
         return replace(self._plan(topic, prepared.events_start, limit, checkpoint, batches, EVENTS_PAUSE_MS), size=size)
+
+    @cached_property
+    def _barrier(self) -> Barrier:
+        return Barrier() if self.prepared.state is None else self.prepared.state.barrier
+
+    @cached_property
+    def _wait_limit(self) -> WaitLimit | None:
+        if (seconds := self.settings.subscriptions.max_wait_seconds) is None:
+            return None
+        return WaitLimit(seconds, self.place.address, self.prepared.progress, self._barrier, self.say)
+
+    def _acknowledged_end(self) -> AcknowledgedEnd:
+        table, prepared = self.settings.subscriptions, self.prepared
+        patience, name = table.open_transaction_seconds, "open_transaction_seconds"
+        if table.max_wait_seconds is not None and table.max_wait_seconds < patience:
+            patience, name = table.max_wait_seconds, "max_wait_seconds"
+        sleep = prepared.progress.sleep
+        return AcknowledgedEnd(self.ends, prepared.topics.subscriptions, patience, sleep, self.say, name)
 
     def _plan(
         self, topic: str, known: Offsets, limit: int, checkpoint: Path, batches: BatchFunction, pause_ms: int

@@ -104,10 +104,10 @@ def _read(
     for records in read_range(configuration, topic, partition, begin, end):
         buffered += records
         if len(buffered) >= RECORDS_AT_ONCE or sum(map(len, buffered)) >= pieces.BYTES_AT_ONCE:
-            yield _rows(buffered)
+            yield to_record_batch(buffered)
             buffered = []
     if buffered:
-        yield _rows(buffered)
+        yield to_record_batch(buffered)
 
 
 def _headers(message: Message) -> object:
@@ -118,7 +118,8 @@ def _headers(message: Message) -> object:
         return None
 
 
-def _rows(messages: list[Message]) -> pa.RecordBatch:
+def to_record_batch(messages: list[Message]) -> pa.RecordBatch:
+    """Return records with the columns of Spark's source."""
     columns = (
         [message.key() for message in messages],
         [message.value() for message in messages],

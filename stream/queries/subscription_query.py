@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, partial
-from time import perf_counter_ns
+from time import monotonic, perf_counter_ns
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -14,17 +16,33 @@ from tocsin.index.indexing.writer import IndexWriter
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.checkpoint import batch_end_offsets
 from tocsin.stream.commit.output import CommitResult
-from tocsin.stream.common.offsets import Offsets, covers
+from tocsin.stream.commit.progress import Stopping
+from tocsin.stream.common.offsets import Offsets, at_least, covers
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.indexing_watch import IndexingWatch
-from tocsin.stream.queries.worker_pass import map_partitions, pass_through_workers
+from tocsin.stream.queries.recent_records import RecentRecords
+from tocsin.stream.queries.wait_limit import WaitLimit
+from tocsin.stream.queries.worker_pass import Rows, map_partitions, pass_through_workers
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import StateStore
 from tocsin.stream.state.subscription_state import SubscriptionState
 from tocsin.stream.workers import indexer, rows, spool
+from tocsin.stream.workers.rows import Kind
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
+
+POLL_SECONDS, BUSY_POLL_SECONDS = 0.05, 0.5
+"""The pause between the steps of following the topic, and the pause while events ask for the steps that they need."""
+
+BUSY_SECONDS = 5.0
+"""The longer pause applies for this long after events have asked."""
+
+QUIET_SECONDS, FOLLOW_SECONDS = 1.0, 30.0
+"""Following ends after this long without a change, and after this long in all, so that Spark's checkpoint keeps up."""
+
+Indexing = Callable[[indexer.IndexTask, IndexingWatch], Rows | None]
+"""Returns the rows of `indexer.index_records` for some records, or None if it cannot index them."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -33,37 +51,102 @@ class SubscriptionBatches(QueryBatches):
 
     The state is written first, then the index, then the dead letters and offsets. A replay skips the steps that are
     complete. Without ``state``, the handler keeps a state of its own in memory.
+
+    With ``recent``, the driver indexes a few records itself, because a Spark job would take longer than the work. After
+    a micro-batch it also *follows* the topic: it repeats these steps for new records without returning to Spark, whose
+    later micro-batches then find their records indexed.
     """
 
     task: indexer.IndexTask
     writer: IndexWriter
     state: SubscriptionState | None = None
+    recent: RecentRecords | None = None
+    wait_limit: WaitLimit | None = None
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Index one micro-batch; safe to run again."""
         end = batch_end_offsets(self.checkpoint, batch, self.task.topic)
-        watch = IndexingWatch(self.progress, self.task.spool.folder, end)
-        with watch.running():
-            self._index(frame, batch, end, watch)
+        if self._is_done(end):  # by following, or by a run that stopped before Spark recorded the micro-batch
+            with (watch := self._watch(end)).running():
+                self._state.maintain(end, watch.advance)
+        elif not self._index(end, partial(self._run_on_driver, end)):
+            self._index(end, partial(self._run_on_workers, frame, batch, end))
+        if self.recent is not None:
+            with suppress(Stopping):
+                self._follow(self.recent)
 
-    def _index(self, frame: DataFrame, batch: int, end: Offsets, watch: IndexingWatch) -> None:
-        started = perf_counter_ns()
-        # A stop can come before Spark records a finished micro-batch. Decoding it again would hold up the events.
-        if self.progress.version and covers(self.progress.indexed, end) and self.output.covers(end):
-            self._state.maintain(end, watch.advance)
-            return
-        task = msgspec.structs.replace(self.task, committed=self.output.committed)
-        results = pass_through_workers(
-            frame,
-            lambda: self.reread.frame(frame.sparkSession, batch, end),
-            lambda frame: _plan(frame, task, watch),
-            self.progress,
-            self.say,
+    def close(self) -> None:
+        """Close the driver's consumer. No micro-batch may be running."""
+        if self.recent is not None:
+            self.recent.close()
+
+    def _is_done(self, end: Offsets) -> bool:
+        return bool(self.progress.version) and covers(self.progress.indexed, end) and self.output.covers(end)
+
+    def _follow(self, recent: RecentRecords) -> None:
+        """Index new records when events wait for them, or else after a pause, until there are none or too many."""
+        began = changed = monotonic()
+        busy_until = 0.0
+        while (now := monotonic()) < min(began + FOLLOW_SECONDS, changed + QUIET_SECONDS):
+            if self.progress.await_demand(BUSY_POLL_SECONDS if now < busy_until else POLL_SECONDS):
+                busy_until = monotonic() + BUSY_SECONDS
+            # After a crash, only the committed offsets tell that a step's dead letters are missing.
+            if (end := recent.end()) is None or not end.keys() <= self.output.committed.keys():
+                return
+            if not self._is_done(end):
+                if not self._index(end, partial(self._run_on_driver, end)):
+                    return
+                changed = monotonic()
+
+    def _run_on_driver(self, end: Offsets, task: indexer.IndexTask, watch: IndexingWatch) -> Rows | None:
+        records = None if self.recent is None else self.recent.read(self._start_of(end), end)
+        if records is None:
+            return None
+        _begin_pass(task, watch)
+        results = list(indexer.index_together(task, records))
+        has_failed = rows.values_of(results, Kind.FAILED) or rows.values_of(results, Kind.POSTPONED)
+        return None if has_failed else results  # a pass through the workers retries or reports it
+
+    def _run_on_workers(
+        self, frame: DataFrame, batch: int, end: Offsets, task: indexer.IndexTask, watch: IndexingWatch
+    ) -> Rows:
+        task = msgspec.structs.replace(task, start=self._start_of(end))
+
+        def plan(frame: DataFrame) -> DataFrame:
+            _begin_pass(task, watch)
+            if self.wait_limit is None or not self.wait_limit.is_active:
+                return map_partitions(frame, partial(indexer.index_records, task))
+            # Spark never interrupts a task for another, so events need a core that these tasks leave free.
+            cores = frame.sparkSession.sparkContext.defaultParallelism
+            return map_partitions(frame.coalesce(max(1, cores - 1)), partial(indexer.index_partitions, task))
+
+        return pass_through_workers(
+            frame, lambda: self.reread.frame(frame.sparkSession, batch, end), plan, self.progress, self.say
         )
+
+    def _start_of(self, end: Offsets) -> Offsets:
+        """Return the offsets below which the records are indexed and their dead letters are committed."""
+        indexed, committed = self.progress.indexed, self.output.committed
+        return {partition: min(indexed.get(partition, 0), committed.get(partition, 0)) for partition in end}
+
+    def _watch(self, end: Offsets) -> IndexingWatch:
+        return IndexingWatch(self.progress, self.task.spool.folder, end)
+
+    def _index(self, end: Offsets, run: Indexing) -> bool:
+        """Index the records below ``end``, and publish and commit them. Return False if ``run`` cannot."""
+        started = perf_counter_ns()
+        with (watch := self._watch(end)).running():
+            results = run(msgspec.structs.replace(self.task, committed=self.output.committed), watch)
+            if results is not None:
+                self._publish(results, end, watch, started)
+        return results is not None
+
+    def _publish(self, results: Rows, end: Offsets, watch: IndexingWatch, started: int) -> None:
+        indexed = at_least(end, self.progress.indexed)  # following may have gone further in some partitions
         workers_done = perf_counter_ns()
-        version, letters = self._state.apply(task, results, end, watch.advance)
+        version, letters = self._state.apply(self.task, results, indexed, watch.advance)
         failpoints.reach("subscriptions.published")
-        self.progress.published(version, end)
+        self.progress.published(version, indexed)
         published = perf_counter_ns()
         committed = None if self.output.covers(end) else self.output.commit(results, end)
         if letters:
@@ -83,8 +166,7 @@ class SubscriptionBatches(QueryBatches):
         return self.state or SubscriptionState(StateStore(None), Changelog(self.output, enabled=False), self.writer)
 
 
-def _plan(frame: DataFrame, task: indexer.IndexTask, watch: IndexingWatch) -> DataFrame:
-    """Build the plan for one pass, after deleting the previous pass's spool files."""
+def _begin_pass(task: indexer.IndexTask, watch: IndexingWatch) -> None:
+    """Delete the previous pass's spool files."""
     spool.clear(task.spool.folder)
     watch.follow_tasks()
-    return map_partitions(frame, partial(indexer.index_records, task))

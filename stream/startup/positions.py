@@ -19,7 +19,8 @@ from tocsin.stream.commit.checkpoint import (
     read_positions,
 )
 from tocsin.stream.commit.output import TransactionalOutput
-from tocsin.stream.common.offsets import Offsets, SourceTopics, at_least, covers
+from tocsin.stream.commit.progress import MAX_DRIVER_RECORDS
+from tocsin.stream.common.offsets import Offsets, SourceTopics, at_least, covers, distance
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.start_offsets import start_offsets
@@ -137,6 +138,8 @@ def position_subscription_query(
     """
     planned, committed = read_positions(checkpoint).get(topic), output.committed
     fits = planned is not None and any(_equal(indexed, edge) for edge in planned) and covers(end, planned.end)
+    if planned is not None and not fits:
+        fits = _is_interrupted_step(planned.start, indexed, committed) and covers(end, planned.end)
     if planned is not None and fits:
         reported = planned.start
     elif at_least(committed, indexed) != committed:
@@ -150,9 +153,19 @@ def position_subscription_query(
     valid = {partition: offset for partition, offset in committed.items() if offset <= end.get(partition, 0)}
     _commit_changes(output, at_least(dict.fromkeys(committed, 0) | reported, valid))
     if not fits and last_batches(checkpoint)[0] >= 0:
-        say(f"the checkpoint {checkpoint} does not fit the index; resuming {topic} from the indexed offsets")
+        if planned is None or not covers(indexed, planned.end):  # the driver follows the topic ahead of the checkpoint
+            say(f"the checkpoint {checkpoint} does not fit the index; resuming {topic} from the indexed offsets")
         drop_checkpoint(checkpoint)
     return None
+
+
+def _is_interrupted_step(start: Offsets, indexed: Offsets, committed: Offsets) -> bool:
+    """Return whether the driver, ahead of the checkpoint's ``start``, may have published a step but not committed it.
+
+    The query then continues from the checkpoint, and reads the step's records again for their dead letters.
+    """
+    is_ahead = covers(indexed, start) and indexed.keys() <= committed.keys()
+    return is_ahead and 0 < distance(at_least(committed, start), indexed) <= MAX_DRIVER_RECORDS
 
 
 def _equal(left: Offsets, right: Offsets) -> bool:

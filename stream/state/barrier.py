@@ -26,25 +26,34 @@ class Barrier:
     ----------
     high_watermarks
         Fetches the end of the subscriptions topic, including open transactions.
+
+    Attributes
+    ----------
+    before_advance
+        Called before the barrier moves, while no thread is inside `passed`.
     """
 
     def __init__(self, high_watermarks: Callable[[], Offsets] = dict) -> None:
         self._high_watermarks = high_watermarks
         self._lock = threading.Lock()
         self.offsets: Offsets = {}
+        self.before_advance: Callable[[], None] = lambda: None
 
     def advance(self) -> None:
         """Move the barrier to the end of the topic. Call this before publishing records of an atomic transaction."""
         end = self._high_watermarks()
         with self._lock:
+            self.before_advance()
             self.offsets = end
 
     @contextmanager
-    def passed(self, progress: IndexProgress, log: LogFunction) -> Iterator[None]:
+    def passed(
+        self, progress: IndexProgress, log: LogFunction, unless: Callable[[], bool] = lambda: False
+    ) -> Iterator[bool]:
         """Wait until the index reaches the barrier. During the block, every published version is complete.
 
         There is no timeout. Besides indexing, only an open transaction below the barrier can delay this, and the
-        brokers end that after its own timeout.
+        brokers end that after its own timeout. The wait also ends if ``unless()`` is true; the block then gets False.
 
         Raises
         ------
@@ -54,8 +63,8 @@ class Barrier:
         logged_at = time.monotonic()
         while True:
             with self._lock:
-                if covers(progress.indexed, self.offsets):
-                    yield
+                if (is_passed := covers(progress.indexed, self.offsets)) or unless():
+                    yield is_passed
                     return
             progress.reaches(self.offsets, 0.1, restarts=False)
             if time.monotonic() > logged_at + LOG_SECONDS:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import groupby, pairwise
 from typing import Any, cast
 
 import msgspec
+import numpy as np
 import pyarrow as pa
 
 from tocsin.index.columns.byte_rows import ByteRows
@@ -39,7 +41,8 @@ class IndexTask(msgspec.Struct, frozen=True):
 
     A rebuild reads the records below the ``committed`` offsets again. The driver decides whether their dead letters
     are new. Dead letters go through the spool, because a topic can hold very many invalid records. If
-    ``alerts_unavailable`` gives a reason, subscriptions with alert policies are rejected with it.
+    ``alerts_unavailable`` gives a reason, subscriptions with alert policies are rejected with it. Records below
+    ``start`` are indexed and reported already, and are skipped.
     """
 
     index: str
@@ -53,6 +56,7 @@ class IndexTask(msgspec.Struct, frozen=True):
     committed: Offsets = {}
     output_topics: tuple[str, ...] = ()
     alerts_unavailable: str = ""
+    start: Offsets = {}
 
 
 class IndexedPartition(msgspec.Struct, frozen=True):
@@ -101,6 +105,23 @@ def index_records(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterato
         yield from rows.error_rows(error, batches)
 
 
+def index_partitions(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    """Index partitions that follow each other in the input, each as a task of its own would."""
+    pieces = (piece for batch in batches for piece in _split_by_partition(batch))
+    for _, own in groupby(pieces, lambda piece: piece.column("partition")[0].as_py()):
+        yield from index_records(task, own)
+
+
+def index_together(task: IndexTask, batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
+    """Index a few records, ordered by partition, in one build if no id is in two partitions.
+
+    Otherwise the order of an id's writes can depend on its earlier ones, which only the state knows.
+    """
+    keys, partitions = to_list(batch.column("key")), to_list(batch.column("partition"))
+    is_disjoint = len(set(keys)) == len(set(zip(keys, partitions, strict=True)))
+    return (index_records if keys and is_disjoint else index_partitions)(task, iter([batch]))
+
+
 def write_shards(
     task: IndexTask, partition: int, latest: Mapping[str, Subscription | None], options: BuildOptions = IN_EFFECT
 ) -> Iterator[IndexedPartition]:
@@ -116,11 +137,21 @@ def check_engine(engine: Engine, subscription: Subscription) -> Subscription:
     return subscription
 
 
+def _split_by_partition(batch: pa.RecordBatch) -> list[pa.RecordBatch]:
+    starts = np.flatnonzero(np.diff(batch.column("partition").to_numpy(), prepend=-1)).tolist()
+    return [batch.slice(start, stop - start) for start, stop in pairwise([*starts, batch.num_rows])]
+
+
+def _skip_below(start: Offsets, batch: pa.RecordBatch) -> pa.RecordBatch:
+    partitions, offsets = (batch.column(name).to_numpy() for name in ("partition", "offset"))
+    is_new = offsets >= np.array([start.get(partition, 0) for partition in partitions.tolist()], np.int64)
+    return batch if is_new.all() else batch.filter(is_new)
+
+
 def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
     changes, progress = Changes(), TaskProgress(task.spool.folder)
-    yield from spool.spill(
-        task.spool, (row for batch in batches for row in _read_batch(task, batch, changes, progress))
-    )
+    unread = (_skip_below(task.start, batch) for batch in batches)
+    yield from spool.spill(task.spool, (row for batch in unread for row in _read_batch(task, batch, changes, progress)))
     if not changes.counts.records:
         return
     errors: dict[Position, ValidationError] = {}

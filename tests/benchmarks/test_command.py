@@ -22,7 +22,7 @@ from tocsin.schemas.errors import TocsinError
 ROOT = Path(__file__).parent.parent.parent
 COMMANDS = (
     *("matching", "workloads", "papers", "papers.compare", "end_to_end", "latency", "bulk_load"),
-    *("updates", "shared_memory", "build", "growth", "pressure", "figures", "backlog", "alerts"),
+    *("updates", "shared_memory", "build", "growth", "pressure", "figures", "backlog", "alerts", "updates.latency"),
 )
 
 

@@ -331,5 +331,6 @@ def test_the_console_asks_for_the_token_and_then_charts_the_status(page, live):
         expect(page.locator("#state")).to_have_class("pill good")
         expect(page.locator("#live-state")).to_contain_text("live")
         expect(page.locator("#chart-lag strong")).to_have_text("0")
+        expect(page.locator("#subscription-lag")).to_have_text("0")
         expect(page.locator("#chart-events .line")).to_have_attribute("d", re.compile(r"M[\d.,]+L"))
     expect(page.locator("#trouble")).to_contain_text("The server does not respond")

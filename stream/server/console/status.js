@@ -86,9 +86,10 @@ function describeDifferences({ rates }) {
   return "The job found results that differ from direct evaluation. Its log has a command that reproduces them.";
 }
 
-function showFacts({ index, rates }) {
+function showFacts({ index, rates, subscription_lag }) {
   const latencies = [rates?.latency_p50_seconds, rates?.latency_p99_seconds];
   setText(byId("subscription-count"), formatNumber(index?.subscriptions));
+  setText(byId("subscription-lag"), formatNumber(subscription_lag));
   setText(byId("index-size"), index ? formatBytes(index.bytes) : "–");
   setText(byId("latency"), latencies[0] == null ? "–" : latencies.map(formatSeconds).join(" / "));
   const checks = [rates?.ratified_pairs, rates?.ratification_differences];

@@ -38,3 +38,4 @@ def test_estimate_is_logged_unless_the_job_keeps_up() -> None:
     assert ", lag 12,000 (caught up in about 8 s), index" in format_line(
         MetricsSnapshot(seconds=5.0), 12_000, 1, 1, catch_up=8.0
     )
+    assert format_line(MetricsSnapshot(), 0, 1, 1, subscription_lag=5_000).endswith(", subscription lag 5,000")

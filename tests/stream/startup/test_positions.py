@@ -234,7 +234,8 @@ SUBSCRIPTION_CASES = {
     "index directory restored": Subscriptions(DONE, (20, 20), (70, 20), ((70, 20), KEPT)),
     "checkpoint restored": Subscriptions(DONE, (70, 20), (70, 20), ((70, 20), DISCARDED)),
     "index inside a restored batch": Subscriptions(BUSY, (70, 30), (70, 30), ((70, 30), DISCARDED), interrupted=True),
-    "checkpoint restored, dead letters missing": Subscriptions(DONE, (70, 20), (60, 20), None),
+    "checkpoint restored, dead letters missing": Subscriptions(DONE, (70, 20), (59, 20), None),
+    "followed and published, but not committed": Subscriptions(BUSY, (70, 30), (60, 30), ((60, 30), KEPT), True),
     "checkpoint lost": Subscriptions([], (20, 20), (20, 20), ((20, 20), DISCARDED)),
     "checkpoint lost, dead letters missing": Subscriptions([], (20, 20), (20, 9), None),
     "checkpoint lost, group expired": Subscriptions([], (20, 20), (), ((20, 20), DISCARDED)),
@@ -246,8 +247,9 @@ SUBSCRIPTION_CASES = {
 
 
 @pytest.mark.parametrize("name", SUBSCRIPTION_CASES)
-def test_subscription_query_resumes_at_the_indexed_offsets_or_rebuilds(broker, ends, tmp_path, name):
+def test_subscription_query_resumes_at_the_indexed_offsets_or_rebuilds(broker, ends, tmp_path, name, monkeypatch):
     """A checkpoint that is ahead of the index is damage, which test_recovery.py covers."""
+    monkeypatch.setattr("tocsin.stream.startup.positions.MAX_DRIVER_RECORDS", 10)
     case, checkpoint = SUBSCRIPTION_CASES[name], tmp_path / "progress"
     write_checkpoint(checkpoint, (A,), case.checkpoint, case.interrupted)
     with closing(Group(broker, (A,), {A: case.group})) as group:

@@ -1,0 +1,199 @@
+"""The driver indexes a few changes itself, and a limit on the wait of events keeps replacements atomic."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pyarrow as pa
+import pytest
+
+from tests.stream.queries.test_subscription_query import Frame
+from tests.support.stream.indexing import Indexing
+from tests.support.stream.worker_records import absorb_task, records
+from tests.support.waiting import wait_for
+from tocsin.index.indexing.garbage import collect
+from tocsin.index.segments.manifest import latest, read_manifest
+from tocsin.index.segments.pins import pinned_versions
+from tocsin.stream.commit import failpoints
+from tocsin.stream.commit.checkpoint import last_batches
+from tocsin.stream.monitoring.instruments import Instruments
+from tocsin.stream.monitoring.metrics import Metrics
+from tocsin.stream.monitoring.status import status_of
+from tocsin.stream.queries import recent_records, subscription_query
+from tocsin.stream.queries.query_plans import QueryPlans
+from tocsin.stream.workers import indexer, rows
+
+
+class Following(Indexing):
+    """The real handler of the subscription query, with a checkpoint as Spark would write it."""
+
+    handler = None
+
+    def start(self, **settings):
+        super().start(**settings)
+        metrics, checkpoint = Metrics(Instruments("test")), self.folder / "checkpoint"
+        self.plans = QueryPlans(
+            self.settings, self.place, checkpoint, self.ends, self.prepared, metrics, self.log.append
+        )
+        self.handler = self.plans.subscriptions().batches
+
+    def stop(self):
+        if self.handler is not None:
+            self.handler.close()
+        super().stop()
+
+    def batch(self, frame=None, end=None):
+        """Replay the interrupted micro-batch, or run a new one. Without a frame, it must need no Spark job."""
+        begun, done = last_batches(self.handler.checkpoint)
+        if begun == done:
+            self._write_checkpoint("offsets", done + 1, {self.source: end or self.ends.of(self.source)})
+        self.handler(frame, done + 1)
+        self._write_checkpoint("commits", done + 1, {})
+
+    def frame(self, begin):
+        end = self.ends.of(self.source)
+        return Frame(*(batch for p in end for batch in self._input(p, begin.get(p, 0), end[p])))
+
+    def _write_checkpoint(self, folder, number, content):
+        (self.handler.checkpoint / folder).mkdir(exist_ok=True)
+        (self.handler.checkpoint / folder / str(number)).write_text("v1\n{}\n" + json.dumps(content))
+
+
+@pytest.fixture
+def job(broker, tmp_path, monkeypatch):
+    monkeypatch.setattr(subscription_query, "QUIET_SECONDS", 0)
+    job = Following(broker.bootstrap_servers, tmp_path, partitions=2)
+    yield job
+    job.stop()
+
+
+def follow_once(job):
+    """Run a micro-batch without new records, which goes on to index the rest of the topic."""
+    end, progress = job.ends.of(job.source), job.prepared.progress
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(subscription_query, "QUIET_SECONDS", 60)
+        patch.setattr(subscription_query, "monotonic", lambda: 1_000 * job.prepared.subscriptions_output.covers(end))
+        job.batch(end=progress.indexed)
+
+
+def test_waiting_events_get_their_changes_indexed_without_a_pause_or_a_spark_job(job, monkeypatch):
+    for name in ("QUIET", "FOLLOW", "POLL", "BUSY_POLL"):
+        monkeypatch.setattr(subscription_query, f"{name}_SECONDS", 600)
+    job.write("a", "v = 0")
+    job.start()
+    progress = job.prepared.progress
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(job.batch)
+        try:
+            wait_for(lambda: progress.version or running.done(), 60)
+            for number in range(1, 4):
+                job.write("a", f"v = {number}")
+                job.write("b", None if number == 2 else f"v = {number}", partition=1)
+                job.write("a", "v =")
+                progress.wait_for(job.ends.of(job.source), 60)
+                assert job.filters() == dict.fromkeys("a" if number == 2 else "ab", f"v = {number}")
+        finally:
+            progress.stop()
+        running.result()
+    assert job.dead_letters() == [("a", "filter.syntax")] * 3
+    assert len(latest(job.index).segments) <= 4, "the partitions of a step share a segment"
+
+
+@pytest.mark.parametrize(
+    "place",
+    ["published", *(pytest.param(p, marks=pytest.mark.exhaustive) for p in ("recorded", "offsets-sent", "committed"))],
+)
+def test_a_crash_while_following_loses_and_repeats_nothing_and_needs_no_rebuild(job, monkeypatch, place):
+    def crash(reached):
+        if reached == f"subscriptions.{place}":
+            raise KeyboardInterrupt
+
+    job.write("a", "v = 0")
+    job.start()
+    job.batch()
+    job.write("a", "v = 1")
+    job.write("early", "v =")
+    follow_once(job)
+    job.write("a", "v = 2")
+    job.write("late", "v =", partition=1)
+    with monkeypatch.context() as patch:
+        patch.setattr(failpoints, "reach", crash)
+        with pytest.raises(KeyboardInterrupt):
+            follow_once(job)
+    job.log.clear()
+    job.start()
+    job.write("b", "v = 3", partition=1)
+    job.batch()
+    job.batch()
+    assert job.filters() == {"a": "v = 2", "b": "v = 3"}
+    assert job.dead_letters() == [("early", "filter.syntax"), ("late", "filter.syntax")]
+    assert not [line for line in job.log if "building" in line or "does not fit" in line]
+
+
+def test_too_much_is_left_to_spark_whose_micro_batch_overlaps_what_was_followed(job, monkeypatch):
+    job.write("a", "v = 1")
+    job.start()
+    job.batch()
+    job.write("bad", "v =")
+    job.write("c", "v = 1", partition=1)
+    follow_once(job)
+    job.write("b", "v = 2")
+    monkeypatch.setattr(recent_records, "MAX_BYTES", 5)
+    follow_once(job)
+    assert (set(job.filters()), status_of(job.settings).subscription_lag) == ({"a", "c"}, 1)
+    job.batch(job.frame({}), end={0: 3, 1: 0})
+    assert job.filters() == {"a": "v = 1", "b": "v = 2", "c": "v = 1"}
+    assert job.dead_letters() == [("bad", "filter.syntax")]
+    assert latest(job.index).absorbed == {0: 3, 1: 1}
+    assert latest(job.index).segments[-1].segment.count == 1
+
+
+def test_a_write_with_an_earlier_timestamp_still_wins_over_another_partition(job):
+    job.write("a", "v = 0", timestamp=job.clock + 100)
+    job.start()
+    job.batch()
+    job.write("a", "v = 1", timestamp=job.clock + 20)
+    job.write("a", "v = 2", partition=1, timestamp=job.clock + 50)
+    job.batch()
+    assert job.filters() == {"a": "v = 1"}
+
+
+def test_one_task_indexes_several_partitions_separately(tmp_path):
+    parts = [records((b"s", {"filter": "v = 1"}), (b"t%d" % p, {"filter": "v = 1"}), partition=p) for p in (2, 0)]
+    whole = pa.concat_batches(parts)
+    output = list(indexer.index_partitions(absorb_task(tmp_path), iter([whole[:1], whole[1:3], whole[:0], whole[3:]])))
+    found = map(indexer.partition_decoder.decode, rows.values_of(output, rows.Kind.SEGMENT))
+    assert [(part.partition, part.segment.count) for part in found] == [(2, 2), (0, 2)]
+
+
+def test_late_events_use_the_latest_version_without_a_part_of_a_replacement(job, monkeypatch):
+    def replace(text):
+        for id_ in "ab":
+            job.producer.produce(job.source, json.dumps({"filter": text}), id_, 0, headers={"tocsin.atomic": b""})
+        assert job.producer.flush(30) == 0
+
+    def pin():
+        return events._pinned_version(next(numbers))
+
+    job.write("a", "v = 0")
+    job.start(**{"subscriptions.max_wait_seconds": 0.01})
+    job.catch_up()
+    events, numbers = job.plans.events().batches, iter(range(100))
+    (events.checkpoint / "metadata").write_text('{"id":"query"}')
+    job.write("b", "v = 0")
+    assert pin() == 1
+    assert "without the latest 1 subscription record" in job.log[-1]
+    job.catch_up()
+    replace("v = 1")
+    job.step([1, 0])
+    collect(job.index, superseded=0.0)
+    assert (pin(), pin(), latest(job.index).version) == (2, 2, 3)
+    job.catch_up()
+    replace("v = 2")
+    job.step([1, 0])
+    collect(job.index, superseded=0.0)
+    assert read_manifest(job.index, 2), "a micro-batch may still be using it"
+    assert pin() == 4
+    job.catch_up()
+    assert pin() == 6
+    assert "caught up" in job.log[-1]
+    assert pinned_versions(job.index) == {1, 6}, "only those of micro-batches"
