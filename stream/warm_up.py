@@ -59,12 +59,13 @@ FILTERS = (
     "t has 'x' or t glob 'x*y' or t ends with 'x'",
     "n = 7 and any d where (e = 1) and * = 'z' or upper(t) ends with 'X'",
     "t has 'x' within 1 words of 'é' or count(a) = 2 or a is distinct from field(b)",
+    "p within 1 km of (1, 2) or b < field(n)",
     "a = 'x' ^2 or flag = true",
     "a = 'x' ^2 or flag = true",
 )
 EVENTS = (
     b'{"a": ["x", "y"], "b": 2, "t": "x \\u00e9", "$weights": {"a": {"x": 0.5}}}',
-    b'{"a": "z", "b": 2.5, "d": [{"e": 1}, 2], "flag": true, "n": 7, "$top": 1}',
+    b'{"a": "z", "b": 2.5, "d": [{"e": 1}, 2], "flag": true, "n": 7, "p": [2, 1], "$top": 1}',
     b"not an event",
 )
 
@@ -169,7 +170,8 @@ def _match_as_workers(index: str, engine: str) -> None:
     for events in BLOCKS_OF_PLAIN:
         match(index, version, events, 0, "match", engine)
     match(index, version, [encode_event_avro(Event({"a": ("x",)}))], 0, "match", engine, Decoding("avro"))
-    match_block(matcher.index_reader(index, engine).at(version), _block([{"a": ("x",), "b": (2,)}], 0))
+    match_block(matcher.index_reader(index, engine).at(version), _block([{"a": ("x",), "b": (2,), "t": ("x",)}], 0))
+    match(index, version, EVENTS[:1], 0, "match", engine)
     if engine in [kind.name for kind in KEYWORD_ENGINES]:  # these reject most of FILTERS
         value = msgspec.json.encode({"filter": "a has 'x' and b = 2", "mode": "threshold", "threshold": 0.5})
         version = writer.publish([build_segment(index, [b"partial"], [value], engine)], [], {0: 3})

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import random
+from types import SimpleNamespace
 
 import msgspec
 import numpy as np
@@ -18,7 +19,6 @@ from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.side_indexes import nested, truths
 from tocsin.index.block.side_indexes.nested import parts_below
 from tocsin.index.block.side_indexes.shapes import ShapeTests
-from tocsin.index.block.side_indexes.truths import Truths
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.logic.flat_tree import flat_tree
 from tocsin.index.logic.normal_form import normalise
@@ -135,9 +135,11 @@ def test_a_point_is_tested_against_few_of_many_geofences():
     fences = [GeoDistance("p", rng.uniform(45, 55), rng.uniform(0, 20), rng.uniform(200, 9000)) for _ in range(5000)]
     parts = BlockEngine().build(numbered(fences))
     block = EventBlock.from_events([event(p=[fence.lon, fence.lat]) for fence in fences[:200]])
-    tests, found = ShapeTests(parts_below(parts, "shapes"), [("p", None)]), Truths(block.size)
-    tests.find(block, found)
-    assert np.diff(found.by_event()[0]).min() >= 1
+    tests, found = ShapeTests(parts_below(parts, "shapes"), [("p", None)]), []
+    tests.evaluator.run(block, np.arange(block.size), SimpleNamespace(add_truths=lambda *truths: found.append(truths)))
+    ((events, start, _),) = found
+    assert events.tolist() == list(range(block.size))
+    assert np.diff(start).min() >= 1
     assert tests.candidates < 10 * block.size
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.side_indexes.evaluator import Evaluator, projection_of, triggers_of
+from tocsin.index.block.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
 from tocsin.index.block.side_indexes.truths import Truths, on_candidates
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.arrays import Int64s
@@ -16,11 +16,13 @@ from tocsin.index.events.derivations import families
 from tocsin.index.events.derived_block import extend_block
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large
+from tocsin.index.events.one_event import MAX_VALUES, read_values
 from tocsin.index.logic.attribute_names import parse_derivation
+from tocsin.index.reference.oracle_leaves import are_related
 from tocsin.index.text.spans import KIND_BYTES
 from tocsin.index.text.substrings import find_needles, prefix_parents
 from tocsin.schemas.expression import Relation
-from tocsin.schemas.values import value_key
+from tocsin.schemas.values import Value, value_key
 
 Comparison = tuple[str, Relation, str, int]
 """The canonical names of two attributes, the relation between them, and the predicate id."""
@@ -32,6 +34,9 @@ _TYPES = "bns"
 _END = b"\xff"
 _ENDS = {"starts_with": (_END, b""), "ends_with": (b"", _END), "contains": (b"", b"")}
 """UTF-8 lacks this byte. Between an event's strings, it turns prefixes and suffixes into substrings."""
+
+_MAX_NAMES = 32
+"""For one event, columns are faster if more attributes are compared."""
 
 _MAX_SCANS = 64
 _MAX_SCANNED_BYTES = 1 << 20
@@ -56,13 +61,36 @@ class ComparisonTests:
         reads = projection_of(self._names)
         self._prefixes = reads.prefixes
         self._copies = sum(len(family.names) for family in self._derived) + len(group_by_depth(self._prefixes))
+        self._run_on_columns = on_candidates(self.find, self._prefixes)
         self.evaluator = Evaluator(
-            on_candidates(self.find, self._prefixes),
+            self._run,
             [row for _, _, _, row in comparisons],
             triggers=None if self._prefixes else triggers_of(left for left, _, _, _ in comparisons),
             reads=reads,
             reads_documents=bool(self._prefixes),
         )
+
+    def _run(self, block: EventBlock, events: Int64s, results: Results) -> None:
+        rows = self._compare_few_values(block)
+        if rows is None:
+            self._run_on_columns(block, events, results)
+        elif rows:
+            results.add_truths(np.zeros(1, np.int32), np.array((0, len(rows)), np.int64), np.array(rows, np.int32))
+
+    def _compare_few_values(self, block: EventBlock) -> list[int] | None:
+        """Return the true predicates if the block is one event with few values in a few attributes, otherwise None."""
+        if len(self._names) > _MAX_NAMES:
+            return None
+        values: dict[str, list[Value]] = {}
+        for name in self._names:
+            if (weighted := read_values(block, name)) is None or len(weighted) > MAX_VALUES:
+                return None
+            values[name] = [value for value, _ in weighted]
+        return [
+            row
+            for left, relation, right, row in self._comparisons
+            if any(are_related(a, relation, b) for a in values[left] for b in values[right])
+        ]
 
     def find(self, block: EventBlock, truths: Truths) -> None:
         """Add the true predicates of each event."""

@@ -8,13 +8,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import permutations, product
-from typing import Any
+from operator import itemgetter
+from typing import NamedTuple
 
 import numpy as np
 
+from tocsin.index.columns.byte_access import load_bytes, load_word, word_of
+from tocsin.index.columns.byte_rows import UInt8s
 from tocsin.index.contract.arrays import Int64s
-from tocsin.index.events.block_arrays import ARRAY, END, OBJECT, UNKNOWN
+from tocsin.index.events.attribute_lookup import find_attribute, padded_keys
+from tocsin.index.events.block_arrays import ARRAY, ATTRIBUTES, END, OBJECT, UNKNOWN
+from tocsin.index.events.encoding import BOOLEAN, INTEGER, TEXT
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit.kernel import bundle, inlined, kernel
+from tocsin.index.jit.prepared import prepared
 from tocsin.schemas.functions.geo import Point, points_at
 from tocsin.schemas.functions.structure import parents_of
 
@@ -25,10 +32,37 @@ _NUMBER, _TEXT, _POINT_TYPE, _OTHER = range(4)
 """The kinds of value. Other nodes keep their own negative kinds."""
 
 _BITS, _MAX_NODES = 8, 7
-"""A signature has this many bits for each node. An event with more nodes gets the signature -1."""
+"""A signature has this many bits for each node. No known form has more nodes."""
+
+_NO_POINT, _COORDINATES, _OTHER_FORM = -1, -2, -3
+"""What an event has, unless it has one string, for which its term stands."""
+
+_POINT_TYPES = word_of(b"sPoint"), word_of(b"spoint")
 
 _Form = Sequence[tuple[str, int, str]]
 """For each node, its name, its kind, and ``lat``, ``lon`` or an empty string."""
+
+
+@bundle
+class _Forms(NamedTuple):
+    """The known forms of one source.
+
+    Attributes
+    ----------
+    names, name_offsets
+        The `padded_keys` of the names that they use.
+    type_name
+        The index of the name that holds a GeoJSON type, or -1.
+    signature, lat_node, lon_node
+        int64 [forms]: the signature, and the places of the two coordinates among its nodes, or -1 for a string.
+    """
+
+    names: UInt8s
+    name_offsets: Int64s
+    type_name: int
+    signature: Int64s
+    lat_node: Int64s
+    lon_node: Int64s
 
 
 class PointReader:
@@ -42,60 +76,135 @@ class PointReader:
 
     def __init__(self, source: Source) -> None:
         self._source = source
-        forms = list(_single_forms(source[0]) if source[1] is None else _paired_forms(source[0], source[1]))
-        self.names = list(dict.fromkeys([source[0], *(name for form in forms for name, _, _ in form)]))
-        self._places: dict[int, tuple[int, int]] = {}
-        for form in forms:
-            roles = [role for _, _, role in form]
-            self._places[self._sign(form)] = roles.index("lat"), roles.index("lon")
-        self._text = self._sign([(source[0], _TEXT, "")]) if source[1] is None else None
+        path, lon_path = source
+        forms = list(_single_forms(path) if lon_path is None else _paired_forms(path, lon_path))
+        self.names = list(dict.fromkeys([path, *(name for form in forms for name, _, _ in form)]))
+        keys = padded_keys(self.names)
+        self._forms = prepared(
+            _Forms(
+                keys.data,
+                keys.offsets.astype(np.int64),
+                self.names.index(f"{path}.type") if lon_path is None else -1,
+                np.array([self._sign(form) for form in forms], np.int64),
+                np.array([_place_of("lat", form) for form in forms], np.int64),
+                np.array([_place_of("lon", form) for form in forms], np.int64),
+            )
+        )
 
-    def read(self, block: EventBlock) -> list[tuple[int, Point]]:
-        """Return the valid points, each with its event."""
+    def read(self, block: EventBlock, events: Int64s) -> list[tuple[int, Point]]:
+        """Return the valid points of some ascending events, each with its event, and ordered by that."""
+        if not block.paths.issuperset(self.names):
+            return self._read_documents(block, events) if block.is_projected or self._is_present(block) else []
+        arrays, name_of = block.arrays, np.empty(block.arrays.counts[ATTRIBUTES], np.int64)
+        kinds, coordinates = np.empty(len(events), np.int64), np.empty((len(events), 2))
+        _read_nodes(arrays, events, self._forms, name_of, kinds, coordinates)
         found: list[tuple[int, Point]] = []
-        others = self._read_nodes(block, found) if block.paths.issuperset(self.names) else np.arange(block.size)
-        for event, document in zip(others.tolist(), block.select(others).documents if len(others) else (), strict=True):
-            found += [(event, point) for point in points_at(document, *self._source)]
-        return found
+        others: list[int] = []
+        for event, kind, degrees in zip(events.tolist(), kinds.tolist(), coordinates.tolist(), strict=True):
+            if kind == _COORDINATES:
+                found.append((event, Point(*degrees)))
+            elif kind == _OTHER_FORM:
+                others.append(event)
+            elif kind != _NO_POINT:
+                found += [(event, point) for point in points_at({"p": block.values[kind]}, "p")]
+        return sorted(found + self._read_documents(block, np.array(others)), key=itemgetter(0)) if others else found
 
     def _sign(self, form: _Form) -> int:
         return sum(_code(self.names.index(name), kind) << _BITS * at for at, (name, kind, _) in enumerate(form))
 
-    def _read_nodes(self, block: EventBlock, found: list[tuple[int, Point]]) -> Int64s:
-        """Append the points of known forms to ``found``, and return the events that have other forms."""
-        nodes, number = block.nodes, np.append(block.numbers.double, np.nan)
-        name_of = np.full(len(block.attributes) + 1, -1)
-        for place, path in enumerate(self.names):
-            name_of[block.attribute_place.get(path, -1)] = place
-        name_of[-1] = 0  # an UNKNOWN node, which is in no form
-        chosen = np.flatnonzero(name_of[nodes.attribute] >= 0)
-        name, term, start = name_of[nodes.attribute[chosen]], nodes.term[chosen], chosen.searchsorted(nodes.start)
-        kind_of = np.where(np.append(block.is_text, False), _TEXT, np.where(number == number, _NUMBER, _OTHER))
-        if self._text is not None:
-            for type_ in set(term[(name == self.names.index(f"{self._source[0]}.type")) & (term >= 0)].tolist()):
-                kind_of[type_] = _POINT_TYPE if block.keys[type_] in (b"sPoint", b"spoint") else _OTHER
-        counts = np.diff(start)
-        at = np.minimum(np.arange(len(chosen)) - np.repeat(start[:-1], counts), _MAX_NODES - 1)
-        codes = _code(name, np.where(term < 0, term, kind_of[np.maximum(term, -1)])) << _BITS * at
-        signature = np.diff(np.concatenate([[0], np.cumsum(codes)])[start])  # an overflow cancels out
-        signature[counts > _MAX_NODES] = -1
-        is_other = signature != 0
-        for known in set(signature.tolist()) & {*self._places, self._text}:
-            events = np.flatnonzero(signature == known)
-            is_other[events] = False
-            if known == self._text:
-                for event, text in zip(events.tolist(), block.keys.pick(term[start[events]].tolist()), strict=True):
-                    found += [(event, point) for point in points_at({"p": text[1:].decode(errors="replace")}, "p")]
-                continue
-            lat, lon = (number[term[start[events] + place]] for place in self._places[known])
-            valid = (abs(lat) <= 90) & (abs(lon) <= 180)
-            found += zip(events[valid].tolist(), map(Point, lat[valid].tolist(), lon[valid].tolist()), strict=True)
-        return np.flatnonzero(is_other)
+    def _is_present(self, block: EventBlock) -> bool:
+        path = self.names[0]
+        return any(name == path or name.startswith(f"{path}.") for name in block.attributes)
+
+    def _read_documents(self, block: EventBlock, events: Int64s) -> list[tuple[int, Point]]:
+        documents = zip(events.tolist(), block.select(events).documents, strict=True)
+        return [(event, point) for event, document in documents for point in points_at(document, *self._source)]
 
 
-def _code(name: Any, kind: Any) -> Any:
-    """Return the bits of a node, which are not all zero. The arguments are integers or arrays."""
+def _code(name: int, kind: int) -> int:
+    """Return the bits of a node, which are not all zero."""
     return name << 4 | kind - UNKNOWN + 1
+
+
+_compiled_code = inlined(_code)
+
+
+def _place_of(role: str, form: _Form) -> int:
+    return next((place for place, (_, _, own) in enumerate(form) if own == role), -1)
+
+
+@kernel
+def _read_nodes(block, events, forms, name_of, kinds, coordinates):  # type: ignore[no-untyped-def]
+    """Fill ``kinds`` (int64 [events]) and ``coordinates`` (float64 [events, 2]) from `BlockArrays`.
+
+    ``name_of`` (int64 [attributes]) is scratch space.
+    """
+    name_of[:] = -1
+    for name in range(len(forms.name_offsets) - 1):
+        attribute = find_attribute(block, forms.names, forms.name_offsets[name], forms.name_offsets[name + 1])
+        if attribute >= 0:
+            name_of[attribute] = name
+    for i in range(len(events)):
+        signature = _sign_event(block, events[i], forms.type_name, name_of)
+        kinds[i] = _OTHER_FORM if signature else _NO_POINT
+        for form in range(len(forms.signature)):
+            if forms.signature[form] != signature:
+                continue
+            if forms.lat_node[form] < 0:
+                kinds[i] = _term_at(block, events[i], name_of, 0)
+                break
+            lat = _number_of(block, _term_at(block, events[i], name_of, forms.lat_node[form]))
+            lon = _number_of(block, _term_at(block, events[i], name_of, forms.lon_node[form]))
+            coordinates[i, 0], coordinates[i, 1] = lat, lon
+            kinds[i] = _COORDINATES if abs(lat) <= 90 and abs(lon) <= 180 else _NO_POINT
+            break
+
+
+@inlined
+def _sign_event(block, event, type_name, name_of):  # type: ignore[no-untyped-def]
+    """Return the signature of an event's nodes at the names, or -1 if its structure is unknown or too large."""
+    signature, count = np.int64(0), 0
+    for node in range(block.nodes.start[event], block.nodes.start[event + 1]):
+        kind = np.int64(block.nodes.term[node])
+        if kind == UNKNOWN:
+            return np.int64(-1)
+        name = name_of[block.nodes.attribute[node]]
+        if name >= 0:
+            if count == _MAX_NODES:
+                return np.int64(-1)
+            if kind >= 0:
+                kind = _kind_of_value(block, kind, name == type_name)
+            signature |= _compiled_code(name, kind) << _BITS * count
+            count += 1
+    return signature
+
+
+@inlined
+def _kind_of_value(block, term, is_type):  # type: ignore[no-untyped-def]
+    start, size = block.key_offsets[term], block.key_offsets[term + 1] - block.key_offsets[term]
+    if is_type:
+        word = load_bytes(block.keys, start, size) if size == len("sPoint") else np.uint64(0)
+        return np.int64(_POINT_TYPE if word in _POINT_TYPES else _OTHER)
+    if size == 0 or block.keys[start] == BOOLEAN:  # NaN has no key
+        return np.int64(_OTHER)
+    return np.int64(_TEXT if block.keys[start] == TEXT else _NUMBER)
+
+
+@inlined
+def _term_at(block, event, name_of, place):  # type: ignore[no-untyped-def]
+    """Return the term of the node that has this place among an event's nodes at the names."""
+    node = block.nodes.start[event] - 1
+    while place >= 0:
+        node += 1
+        place -= name_of[block.nodes.attribute[node]] >= 0
+    return np.int64(block.nodes.term[node])
+
+
+@inlined
+def _number_of(block, term):  # type: ignore[no-untyped-def]
+    start = block.key_offsets[term]
+    word = np.uint64(load_word(block.keys, start + 1))
+    return np.float64(np.int64(word)) if block.keys[start] == INTEGER else word.view(np.float64)
 
 
 def _single_forms(path: str) -> Iterator[_Form]:
@@ -103,6 +212,7 @@ def _single_forms(path: str) -> Iterator[_Form]:
         pair = [(name, ARRAY, ""), (name, _NUMBER, "lon"), (name, _NUMBER, "lat")]
         return [[*pair, *altitude, (name, END, "")] for altitude in ([], [(name, _NUMBER, "")])]
 
+    yield [(path, _TEXT, "")]
     yield from arrays(path)
     opening, type_ = (path, OBJECT, ""), (f"{path}.type", _POINT_TYPE, "")
     for coordinates in arrays(f"{path}.coordinates"):

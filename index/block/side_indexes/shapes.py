@@ -14,16 +14,18 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.side_indexes.evaluator import Evaluator
+from tocsin.index.block.side_indexes import truths
+from tocsin.index.block.side_indexes.evaluator import Evaluator, Results
 from tocsin.index.block.side_indexes.points import PointReader, Source
-from tocsin.index.block.side_indexes.truths import Truths, expand_slices, on_candidates
+from tocsin.index.columns.lower_bound import lower_bound
 from tocsin.index.contract.arrays import Arrays, Bools, Float64s, Int32s, Int64s, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
+from tocsin.index.jit.kernel import bundle, inlined, kernel
+from tocsin.index.jit.prepared import prepared
 from tocsin.schemas.expression import GeoBox, GeoDistance
 from tocsin.schemas.functions.geo import EARTH_RADIUS, Point, in_box, in_circle, squared_chord
-from tocsin.schemas.functions.structure import parents_of
 
 MAX_LEVEL = 19
 """The finest level. Its cells are at most 76 m wide."""
@@ -31,7 +33,13 @@ MAX_LEVEL = 19
 _MARGIN = 1e-6
 """Degrees added around a bounding box, far more than any rounding error."""
 
+_FIRST_CAPACITY = 64
+"""The true predicates per point for which there is space at first."""
 
+_NOT_SEEN = np.zeros(0, np.int32)
+
+
+@bundle
 class ShapeArrays(NamedTuple):
     """The stored grid.
 
@@ -64,8 +72,9 @@ def shape_arrays(leaves: Sequence[GeoDistance | GeoBox], rows: Sequence[int], so
     south, west, north, east = (np.array([_bounds(leaf) for leaf in leaves]) + np.array([-1, -1, 1, 1]) * _MARGIN).T
     lat_level, lon_level = _level(180 / (north - south)), _level(360 / (east - west))
     kinds, grid = np.unique(source << 16 | lat_level << 8 | lon_level, return_inverse=True)
-    corners = [_cell_keys(grid, lat_level, lon_level, lat, lon) for lat in (south, north) for lon in (west, east)]
-    cells = np.sort(np.column_stack(corners))
+    cells = np.empty((len(leaves), 4), np.int64)
+    _fill_corners(grid, lat_level, lon_level, np.column_stack([south, west, north, east]), cells)
+    cells.sort()
     shape, corner = np.nonzero(np.diff(cells, prepend=-1))
     order = np.argsort(cells[shape, corner], kind="stable")
     return ShapeArrays(
@@ -90,38 +99,38 @@ class ShapeTests:
     """
 
     def __init__(self, parts: Parts, sources: Sequence[Source]) -> None:
-        self._arrays = load_group(ShapeArrays, parts)
+        arrays = load_group(ShapeArrays, parts)
+        self._arrays, self._shapes = prepared(arrays), len(arrays.row)
         self._readers = list(map(PointReader, sources))
+        self._first_grid = np.searchsorted(arrays.grid_source, np.arange(len(sources) + 1)).tolist()
         self.candidates = 0
         names = frozenset(name for reader in self._readers for name in reader.names)
         triggers, reads = [path for path, _ in sources], Projection(names, paths=names)
-        self.evaluator = Evaluator(
-            on_candidates(self.find), self._arrays.row, (), triggers, reads, reads_documents=True
-        )
+        self.evaluator = Evaluator(self._run, arrays.row, (), triggers, reads, reads_documents=True)
 
-    def find(self, block: EventBlock, truths: Truths) -> None:
-        """Add the true predicates of each event."""
-        present = {path for name in block.attributes for path in (name, *parents_of(name))}
-        for number, reader in enumerate(self._readers):
-            is_absent = reader.names[0] not in present and not block.is_projected
-            if not is_absent and (found := reader.read(block)):
-                self._find_points(number, np.array([e for e, _ in found]), [point for _, point in found], truths)
+    def _run(self, block: EventBlock, events: Int64s, results: Results) -> None:
+        for source, reader in enumerate(self._readers):
+            if found := reader.read(block, events):
+                results.add_truths(*self._find_shapes(source, found))
 
-    def _find_points(self, source: int, event: Int64s, points: list[Point], truths: Truths) -> None:
-        arrays = self._arrays
+    def _find_shapes(self, source: int, found: Sequence[tuple[int, Point]]) -> tuple[Int32s, Int64s, Int32s]:
+        """Return the arguments of `Results.add_truths` for points that are ordered by event."""
+        event = np.array([event for event, _ in found], np.int32)
         # The vectors come from the same code as the oracle's, so points on an edge get the same answer.
-        degrees, vectors = np.array(points), np.array([point.vector() for point in points])
-        numbers = arrays.numbers.reshape(-1, 4)
-        for grid in range(*np.searchsorted(arrays.grid_source, (source, source + 1))):
-            keys = _cell_keys(np.int64(grid), arrays.grid_lat_level[grid], arrays.grid_lon_level[grid], *degrees.T)
-            for point, entry in expand_slices(*(np.searchsorted(arrays.cell, keys + after) for after in (0, 1))):
-                shape = arrays.cell_shape[entry]
-                given = numbers[shape].T
-                inside = np.where(
-                    arrays.is_box[shape], in_box(*degrees[point].T, *given), in_circle(*vectors[point].T, *given)
-                )
-                truths.add(event[point[inside]], arrays.row[shape[inside]])
-                self.candidates += len(shape)
+        points = np.array([(*point, *point.vector()) for _, point in found])
+        grids, start = self._first_grid[source : source + 2], np.zeros(len(found) + 1, np.int64)
+        has_repeats = len(found) > 1 and (event[1:] == event[:-1]).any()
+        capacity = min(_FIRST_CAPACITY * len(found), truths.MAX_PAIRS)
+        while True:
+            rows = np.empty(capacity, np.int32)
+            last_event = np.full(self._shapes, -1, np.int32) if has_repeats else _NOT_SEEN
+            tested = _test_points(self._arrays, *grids, event, points, last_event, start, rows)
+            if (count := start.item(-1)) <= capacity:
+                self.candidates += tested
+                return event, start, rows[:count]
+            if count > truths.MAX_PAIRS and event[0] != event[-1]:
+                raise truths.TooManyTruths
+            capacity = count
 
 
 def _numbers(leaf: GeoDistance | GeoBox) -> tuple[float, ...]:
@@ -150,12 +159,57 @@ def _level(fits: Float64s) -> Int64s:
     return np.clip(np.floor(np.log2(fits * 0.999)), 0, MAX_LEVEL).astype(np.int64)
 
 
-def _cell_keys(
-    grid: Int64s | np.int64, lat_level: Int64s | np.int64, lon_level: Int64s | np.int64, lat: Float64s, lon: Float64s
-) -> Int64s:
-    """Return the key of the cell of each position. Longitudes wrap around, and latitudes end at the poles."""
+_in_box, _in_circle = inlined(in_box), inlined(in_circle)
+
+
+@inlined
+def _cell_key(grid, lat_level, lon_level, lat, lon):  # type: ignore[no-untyped-def]
+    """Return the key of the cell of a position. Longitudes wrap around, and latitudes end at the poles."""
     rows, columns = 1 << lat_level, 1 << lon_level
-    row = np.clip(np.floor((lat + 90) / 180 * rows).astype(np.int64), 0, rows - 1)
-    column = np.floor((lon + 180) / 360 * columns).astype(np.int64) % columns
-    keys: Int64s = (grid << MAX_LEVEL | row) << MAX_LEVEL | column
-    return keys
+    row = min(max(math.floor((lat + 90) / 180 * rows), 0), rows - 1)
+    column = math.floor((lon + 180) / 360 * columns) % columns
+    return (grid << MAX_LEVEL | row) << MAX_LEVEL | column
+
+
+@kernel
+def _fill_corners(grid, lat_level, lon_level, bounds, cells):  # type: ignore[no-untyped-def]
+    """Write the cells of the corners of ``bounds`` (float64 [shapes, 4]) to ``cells`` (int64 [shapes, 4])."""
+    for shape in range(len(grid)):
+        for corner in range(4):
+            lat, lon = bounds[shape, corner & 2], bounds[shape, 1 + 2 * (corner & 1)]
+            cells[shape, corner] = _cell_key(grid[shape], lat_level[shape], lon_level[shape], lat, lon)
+
+
+@kernel
+def _test_points(arrays, first_grid, stop_grid, event, points, last_event, start, rows):  # type: ignore[no-untyped-def]
+    """List the predicates that each point satisfies, and return the number of pairs tested.
+
+    ``points`` is float64 [points, 5]: the degrees and the unit vector. ``last_event`` (int32 [shapes], all -1) keeps an
+    event's later points from repeating a shape; it can be empty if each event has one point. ``start`` (int64
+    [points + 1]) is filled even if ``rows`` (int32) is too short.
+    """
+    count = tested = 0
+    for i in range(len(event)):
+        for grid in range(first_grid, stop_grid):
+            key = _cell_key(grid, arrays.grid_lat_level[grid], arrays.grid_lon_level[grid], points[i, 0], points[i, 1])
+            entry = lower_bound(arrays.cell, 0, len(arrays.cell), key)
+            while entry < len(arrays.cell) and arrays.cell[entry] == key:
+                shape, entry, tested = arrays.cell_shape[entry], entry + 1, tested + 1
+                if (len(last_event) and last_event[shape] == event[i]) or not _contains(arrays, shape, points, i):
+                    continue
+                if len(last_event):
+                    last_event[shape] = event[i]
+                if count < len(rows):
+                    rows[count] = arrays.row[shape]
+                count += 1
+        start[i + 1] = count
+    return tested
+
+
+@inlined
+def _contains(arrays, shape, points, i):  # type: ignore[no-untyped-def]
+    numbers, at = arrays.numbers, 4 * shape
+    a, b, c, d = numbers[at], numbers[at + 1], numbers[at + 2], numbers[at + 3]
+    if arrays.is_box[shape]:
+        return _in_box(points[i, 0], points[i, 1], a, b, c, d)
+    return _in_circle(points[i, 2], points[i, 3], points[i, 4], a, b, c, d)

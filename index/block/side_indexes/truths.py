@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.block.side_indexes.evaluator import Results
-from tocsin.index.columns.slices import slice_indices
 from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.events.event_block import EventBlock
 
@@ -64,12 +63,3 @@ def on_candidates(
         results.add_truths(events.astype(np.int32), *truths.by_event())
 
     return run
-
-
-def expand_slices(starts: Int64s, stops: Int64s) -> Iterator[tuple[Int64s, Int64s]]:
-    """Yield the index of a slice and a position in it for all positions, about `MAX_PAIRS` at a time."""
-    used = np.flatnonzero(stops > starts)
-    lengths = (stops - starts)[used]
-    cuts = np.flatnonzero(np.diff(np.cumsum(lengths) // MAX_PAIRS)) + 1
-    for slices, sizes in zip(np.split(used, cuts), np.split(lengths, cuts), strict=True):
-        yield np.repeat(slices, sizes), slice_indices(starts[slices], sizes)

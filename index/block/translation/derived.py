@@ -4,19 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from itertools import accumulate
+from operator import itemgetter
 
 import numpy as np
 
 from tocsin.index.block.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
 from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.columns.terms import value_bytes
 from tocsin.index.columns.value_rows import number_rows
-from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.contract.arrays import Float64s, Int32s, Int64s
 from tocsin.index.events.any_field import group_by_depth, with_fields
 from tocsin.index.events.column import Entries, Texts
 from tocsin.index.events.derivations import Family, families
 from tocsin.index.events.derived_columns import iter_columns
+from tocsin.index.events.derived_texts import COMPILED
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large
+from tocsin.index.events.one_event import MAX_ATTRIBUTES, read_text, read_values
 from tocsin.index.events.projection import Projection
 from tocsin.index.logic.attribute_names import count_path, fields_prefix, parse_derivation
 from tocsin.schemas.expression import COUNT
@@ -108,10 +113,51 @@ def _ordinals_of(family: Family, ordinals: Mapping[str, int]) -> Int32s:
 def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s, results: Results) -> None:
     """Use the columns of the whole block if most events need them, because other segments can share those."""
     block.used_families.append((family,))
+    if block.size == 1 and (
+        _add_from_text(family, ordinals, block, results) or _add_few_values(family, ordinals, block, results)
+    ):
+        return
     if family in block.columns or 2 * len(events) > block.size:
         _add_columns(family, ordinals, block, None, results)
     else:
         _add_columns(family, ordinals, block.select(events), events, results)
+
+
+def _add_from_text(family: Family, ordinals: Int32s, block: EventBlock, results: Results) -> bool:
+    """Add the values of a compiled function and return True, if the block is one event with one string as its input."""
+    if family.function not in COMPILED or not isinstance(family.source, str):
+        return False
+    if (found := read_text(block, family.source)) is None:
+        return False
+    keys = Texts.of(COMPILED[family.function](found[0]).texts).keys
+    results.add_values(ordinals.repeat(len(keys)), keys, _entries_of_one_event(np.full(len(keys), found[1])))
+    return True
+
+
+def _entries_of_one_event(weights: Float64s) -> Entries:
+    return Entries(np.zeros(len(weights), np.int32), np.arange(len(weights), dtype=np.int32), weights)
+
+
+def _add_few_values(family: Family, ordinals: Int32s, block: EventBlock, results: Results) -> bool:
+    """Add the values of a family and return True, if the block is one event with few of them."""
+    if len(family.names) > MAX_ATTRIBUTES:
+        return False
+    keys: list[bytes] = []
+    attribute: list[int] = []
+    weights: list[float] = []
+    for name, ordinal in zip(family.names, ordinals.tolist(), strict=True):
+        if (values := read_values(block, name)) is None:
+            return False
+        if len(values) > 1:
+            values.sort(key=itemgetter(1))  # of equal values, the last keeps its weight
+        distinct = {value_bytes(value): weight for value, weight in values}
+        keys += distinct
+        weights += distinct.values()
+        attribute += [ordinal] * len(distinct)
+    if keys:
+        rows = ByteRows(np.frombuffer(b"".join(keys), np.uint8), np.array([0, *accumulate(map(len, keys))], np.int64))
+        results.add_values(np.array(attribute, np.int32), rows, _entries_of_one_event(np.array(weights)))
+    return True
 
 
 def _add_columns(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s | None, results: Results) -> None:

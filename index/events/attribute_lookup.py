@@ -1,0 +1,31 @@
+"""Finds an attribute by name in the arrays of a block, for kernels that read only a few attributes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from tocsin.index.columns.byte_access import PADDING, same_bytes
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.columns.terms import value_bytes
+from tocsin.index.events.block_arrays import ATTRIBUTES
+from tocsin.index.jit.kernel import inlined
+
+
+def padded_keys(names: Sequence[str]) -> ByteRows:
+    """Return the canonical bytes of names, followed by `PADDING` bytes."""
+    rows = ByteRows.of([value_bytes(name) for name in names])
+    return ByteRows(np.append(rows.data, np.zeros(PADDING, np.uint8)), rows.offsets)
+
+
+@inlined
+def find_attribute(block, keys, start, stop):  # type: ignore[no-untyped-def]
+    """Return the index in `BlockArrays` of the attribute whose name is ``keys[start:stop]``, or -1."""
+    for attribute in range(block.counts[ATTRIBUTES]):
+        own = block.name_offsets[attribute]
+        if block.name_offsets[attribute + 1] - own == stop - start and same_bytes(
+            block.names, own, keys, start, stop - start
+        ):
+            return np.int64(attribute)
+    return np.int64(-1)

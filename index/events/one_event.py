@@ -1,0 +1,100 @@
+"""Reads and derives the few values of a single event directly. Columns would cost several times as much."""
+
+from __future__ import annotations
+
+import math
+from functools import lru_cache
+from typing import NamedTuple
+
+import numpy as np
+
+from tocsin.index.columns.byte_access import PADDING
+from tocsin.index.columns.byte_rows import ByteRows, UInt8s
+from tocsin.index.columns.terms import bytes_value
+from tocsin.index.events.attribute_lookup import find_attribute, padded_keys
+from tocsin.index.events.column import Texts
+from tocsin.index.events.derived_texts import COMPILED
+from tocsin.index.events.event_block import NO_TIME, EventBlock
+from tocsin.index.jit.kernel import kernel
+from tocsin.index.logic.attribute_names import ELAPSED, Derivation, Step, is_computed, parse_derivation
+from tocsin.index.text.spans import TEXT_KIND
+from tocsin.schemas.functions.derived import derived_values
+from tocsin.schemas.values import Value
+
+MAX_VALUES, MAX_BYTES = 4, 8192
+"""Columns are faster for an attribute with more values, or with more bytes in all."""
+
+MAX_BYTES_WITH_KERNEL = 200
+"""The limit on the bytes if one of the functions has a compiled equivalent."""
+
+MAX_ATTRIBUTES = 4
+"""Columns are faster for a larger family of derived attributes."""
+
+
+class _Attribute(NamedTuple):
+    """The functions of an attribute, the padded key of its base attribute, and the limit on that one's bytes."""
+
+    steps: tuple[Step, ...]
+    key: UInt8s
+    max_bytes: int
+
+
+def read_values(block: EventBlock, name: str) -> list[tuple[Value, float]] | None:
+    """Return the values of a plain or derived attribute with their weights. Derived values can repeat.
+
+    Return None unless the block is one event with few values, or if the attribute is computed from the structure.
+    """
+    if block.size != 1 or (parsed := _parse(name)) is None:
+        return None
+    steps, key, max_bytes = parsed
+    arrays = block.arrays
+    first, stop, size = _find_entries(arrays, key)
+    if stop - first > MAX_VALUES or size > max_bytes:
+        return None
+    values: list[tuple[Value, float]] = []
+    for entry in range(first, stop):
+        term = arrays.term.item(entry)
+        stored = arrays.keys[arrays.key_offsets.item(term) : arrays.key_offsets.item(term + 1)].tobytes()
+        values.append((bytes_value(stored) if stored else math.nan, arrays.weight.item(entry)))
+    for function, args in steps:
+        if function != ELAPSED:
+            values = [(result, weight) for value, weight in values for result in derived_values(function, args, value)]
+        elif (time := block.time.item(0)) != NO_TIME:
+            values = [(time - int(instant), weight) for instant, weight in values]
+        else:
+            values = []
+    return values
+
+
+def read_text(block: EventBlock, name: str) -> tuple[Texts, float] | None:
+    """Return the value of a plain attribute and its weight, if the block is one event and that value is one string."""
+    if block.size != 1 or (parsed := _parse(name)) is None:
+        return None
+    arrays = block.arrays
+    first, stop, size = _find_entries(arrays, parsed.key)
+    if stop - first != 1 or not size:
+        return None
+    start = arrays.key_offsets.item(arrays.term.item(first))
+    if arrays.keys.item(start) != TEXT_KIND:
+        return None
+    return Texts(ByteRows(arrays.keys[start : start + size], np.array((0, size), np.int64))), arrays.weight.item(first)
+
+
+@lru_cache(4096)
+def _parse(name: str) -> _Attribute | None:
+    base, steps = parse_derivation(name) or Derivation(name, ())
+    max_bytes = MAX_BYTES_WITH_KERNEL if any(step.function in COMPILED for step in steps) else MAX_BYTES
+    return None if is_computed(base) else _Attribute(steps, padded_keys([base]).data, max_bytes)
+
+
+@kernel
+def _find_entries(block, key):  # type: ignore[no-untyped-def]
+    """Return the range of the first event's entries of an attribute, which are adjacent, and the size of their keys."""
+    attribute = find_attribute(block, key, 0, len(key) - PADDING)
+    stop = count = size = 0
+    for entry in range(block.offsets[1]):
+        term = block.term[entry]
+        if block.term_attribute[term] == attribute:
+            stop, count = entry + 1, count + 1
+            size += block.key_offsets[term + 1] - block.key_offsets[term]
+    return stop - count, stop, size
