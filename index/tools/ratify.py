@@ -13,11 +13,19 @@ import numpy as np
 
 from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.events.lazy import LazySequence
-from tocsin.index.reference.oracle import match_subscription
+from tocsin.index.reference.oracle import match_subscription, matches
 from tocsin.index.search.reader import LiveSegment, MergedMatches, Snapshot
 from tocsin.index.tools.result_rule import Match, policy_violation, ranking_violation
 from tocsin.index.tools.verify import Difference, matches_of_event
-from tocsin.schemas.records import Event
+from tocsin.schemas.expression import And, In, Range
+from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.validation.cost import CostMeter
+
+_SECONDS_PER_COST_AND_CHARACTER = 1e-8
+"""The unit of `CostMeter` is 10 microseconds on 1 KB."""
+
+_SHORT_TEXT = 4096
+"""No pattern within the default ``limits.cost`` takes more than about 0.2 s on a text of this length."""
 
 
 class Address(NamedTuple):
@@ -66,6 +74,8 @@ class EventResult:
         self._plain = block.snapshot.without_policies.segments
         self._found = matches_of_event(block.found, row)
         self._groups = block.for_policies[row].groups if row in block.for_policies else []
+        texts = (value for values in event.attributes.values() for value in values if isinstance(value, str))
+        self._longest_text = max(map(len, texts), default=0)
 
     def __len__(self) -> int:
         return len(self._found.event) + sum(len(group.ids) for group in self._groups)
@@ -90,7 +100,8 @@ class EventResult:
     def compare(self, address: Address) -> Difference | None:
         """Evaluate a subscription with the oracle, and return how the result differs from what it may be."""
         subscription = address.live.segment.rows.subscription(address.ordinal)
-        points = None if address.is_deleted else match_subscription(subscription, self._event)
+        is_excluded = address.is_deleted or _fails_guard(subscription, self._event)
+        points = None if is_excluded else match_subscription(subscription, self._event)
         id_ = subscription.id.encode()
         expected = None if points is None else Match(id_, points)
         if subscription.alert is None:
@@ -105,6 +116,14 @@ class EventResult:
             return None
         return Difference(self._row, subscription.id, points, next(iter(scores), None), violation=violation)
 
+    def longest_call(self, address: Address) -> float:
+        """Return a bound in seconds on one search of a pattern in `compare`, or 0 if the event has only short texts."""
+        if self._longest_text <= _SHORT_TEXT:
+            return 0.0
+        meter = CostMeter()
+        meter.add(address.live.segment.rows.subscription(address.ordinal).expression)
+        return meter.upper_bound * self._longest_text * _SECONDS_PER_COST_AND_CHARACTER
+
     def _places(self, address: Address) -> list[int]:
         places: list[int] = np.flatnonzero(self._found.subscription == address.ordinal).tolist()
         return [place for place in places if self._plain[self._found.segment[place]] is address.live]
@@ -118,6 +137,14 @@ def nth_address(snapshot: Snapshot, number: int) -> Address:
             break
         number -= live.entry.segment.count
     return Address(live, number)
+
+
+def _fails_guard(subscription: Subscription, event: Event) -> bool:
+    """Return whether a cheap test that a match requires is false. The oracle would evaluate the costly ones too."""
+    if subscription.mode != "all" or not isinstance(subscription.expression, And):
+        return False
+    guards = (arg for arg in subscription.expression.args if isinstance(arg, In | Range))
+    return not all(matches(guard, event) for guard in guards if isinstance(guard.attribute, str))
 
 
 def _address_at(segments: Sequence[LiveSegment], found: MergedMatches, place: int) -> Address:

@@ -11,9 +11,8 @@ from types import FrameType
 MIN_ROUND_SECONDS = 0.002
 """Shorter rounds would spend most of their time on setting up, and on loading code into the processor's caches."""
 
-USUAL_ROUND_SECONDS = 0.02
 MAX_ROUND_SECONDS = 0.25
-"""A round that has the credit runs for the usual time, and for up to the maximum if shorter ones achieve little."""
+"""A round may spend all of the credit, which is limited to this."""
 
 GRACE_SECONDS = 0.01
 """A step that runs this long after the end of its round is interrupted."""
@@ -36,7 +35,7 @@ class CpuBudget:
         now = process_time()
         self._credit = min(self._credit + self._share * (now - self._clock), MAX_ROUND_SECONDS)
         self._clock = now
-        return min(self._credit, max(self._needed, USUAL_ROUND_SECONDS)) if self._credit >= self._needed else 0.0
+        return self._credit if self._credit >= self._needed else 0.0
 
     def spend(self, seconds: float, was_too_short: bool) -> None:
         """Pay for a round. If it was too short to be useful, save up for a longer one."""

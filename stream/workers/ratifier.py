@@ -17,7 +17,7 @@ from tocsin.index.columns.byte_rows import Int64s
 from tocsin.index.segments.shards import Shard
 from tocsin.index.tools.ratify import Address, BlockResult, EventResult, nth_address
 from tocsin.schemas.errors import ValidationError, first_line
-from tocsin.stream.workers.cpu_budget import CpuBudget, can_interrupt, run_within
+from tocsin.stream.workers.cpu_budget import MAX_ROUND_SECONDS, CpuBudget, can_interrupt, run_within
 from tocsin.stream.workers.match_task import MatchTask
 from tocsin.stream.workers.record_headers import BatchHeaders
 from tocsin.stream.workers.reference_decoding import decode_record
@@ -124,13 +124,21 @@ class _Round(NamedTuple):
             self._note(row, None, f"an event that the reference decoder rejects ({error.code})")
             return
         for address in self._sample(result):
-            difference = result.compare(address)
-            self.counts.ratified_pairs += 1
-            if difference is not None:
-                self.counts.ratification_differences += 1
-                self._note(row, difference.id, difference.violation)
+            self._check_pair(row, result, address)
             if not has_time():
                 return
+
+    def _check_pair(self, row: int, result: EventResult, address: Address) -> None:
+        if address.live.segment.info.outdated:  # the oracle has only the present word rules
+            return
+        if result.longest_call(address) > MAX_ROUND_SECONDS:  # a search by RE2 cannot be interrupted
+            self.counts.ratification_timeouts += 1
+            return
+        difference = result.compare(address)
+        self.counts.ratified_pairs += 1
+        if difference is not None:
+            self.counts.ratification_differences += 1
+            self._note(row, difference.id, difference.violation)
 
     def _sample(self, result: EventResult) -> Iterator[Address]:
         """Yield distinct subscriptions. Either kind can come first, so that neither takes all the time of the other."""

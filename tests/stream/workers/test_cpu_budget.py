@@ -26,12 +26,15 @@ def test_rounds_take_their_share_whatever_they_overrun(monkeypatch, block, overr
 
 
 def test_rounds_that_are_too_short_grow_up_to_the_maximum(monkeypatch):
-    clock = count()
-    monkeypatch.setattr(cpu_budget, "process_time", lambda: 100.0 * next(clock))
+    clock = 0.0
+    monkeypatch.setattr(cpu_budget, "process_time", lambda: clock)
     budget, rounds = CpuBudget(0.01), []
-    for _ in range(12):
-        rounds.append(budget.allowance())
-        budget.spend(rounds[-1], was_too_short=True)
+    while len(rounds) < 12:
+        clock += 0.01
+        if seconds := budget.allowance():
+            rounds.append(seconds)
+            clock += seconds
+            budget.spend(seconds, was_too_short=True)
     assert rounds == sorted(rounds)
     assert rounds[1] < rounds[-1] == MAX_ROUND_SECONDS
 
@@ -56,3 +59,16 @@ def test_an_import_is_not_interrupted(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     run_within(0.001, lambda has_time: __import__("slow_to_import"))
     assert sys.modules.pop("slow_to_import")
+
+
+@pytest.mark.parametrize("block", [0.0001, 1.0, 20.0])
+def test_the_share_is_used_however_long_a_block_takes(monkeypatch, block):
+    clock = spent = 0.0
+    monkeypatch.setattr(cpu_budget, "process_time", lambda: clock)
+    budget = CpuBudget(0.01)
+    for _ in range(20_000):
+        clock += block
+        if seconds := budget.allowance():
+            clock, spent = clock + seconds, spent + seconds
+            budget.spend(seconds, was_too_short=False)
+    assert spent > 0.008 * (clock - spent)

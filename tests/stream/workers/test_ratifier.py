@@ -2,6 +2,7 @@
 
 import io
 import json
+import shutil
 import tracemalloc
 
 import fastavro
@@ -10,9 +11,11 @@ import pytest
 
 from tests.stream.workers.test_record_headers import CLOUD, batch_of
 from tests.stream.workers.test_shard_tasks import index_entries, run_tasks
+from tests.support.index.golden import DATA, PREFIX
 from tests.support.stream.ratification import publish_miscompiled
 from tocsin.index.decoding.projection import Projection
 from tocsin.index.indexing.writer import IndexWriter
+from tocsin.index.reference import oracle_leaves
 from tocsin.index.search.reader import IndexReader
 from tocsin.index.tools import ratify
 from tocsin.schemas.alerts import AlertPolicy
@@ -210,3 +213,25 @@ def test_nothing_is_read_without_credit(task, allowance, monkeypatch):
     monkeypatch.delattr(ratify.EventResult, "compare")
     counts, findings = run(task)
     assert (counts.ratified_pairs, counts.ratification_ns, findings) == (0, 0, [])
+
+
+def test_a_segment_with_earlier_word_rules_is_not_compared(tmp_path):
+    root = shutil.copytree(DATA / f"{PREFIX}5", tmp_path / "index")
+    version = publish_miscompiled(root, Subscription("new", parse_filter("n = 1")), "n = 1")
+    counts, findings = run(task_of(root, 1), batch_of(*keyed([{"note": "la\u00adte"}] * 3)), version=version)
+    assert (counts.ratified_pairs > 0, findings) == (True, [])
+
+
+def test_a_pattern_that_could_hold_up_the_block_is_not_started(tmp_path, monkeypatch):
+    searched = []
+    monkeypatch.setattr(oracle_leaves, "full_match", lambda pattern, text: searched.append(len(text)))
+    task = task_of(tmp_path, 1, {"slow": {"filter": "text matches '.*[a-m].{500}x'"}, "fast": {"filter": "n = 1"}})
+    counts, findings = run(task, batch_of(*keyed([{"text": "a" * 500_000}, {"text": "a" * 100}])))
+    assert (searched, counts.ratified_pairs, counts.ratification_timeouts, findings) == ([100], 3, 1, [])
+
+
+def test_functions_behind_a_false_guard_are_not_computed(tmp_path, monkeypatch):
+    task = task_of(tmp_path, 1, {f"s{n}": {"filter": f"readings % 7 = 1 and device = {n}"} for n in range(10)})
+    monkeypatch.delattr(oracle_leaves, "derived_values")
+    counts, findings = run(task, batch_of(*keyed([{"device": -1, "readings": [1, 2]}])))
+    assert (counts.ratified_pairs, findings) == (10, [])
