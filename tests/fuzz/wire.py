@@ -172,7 +172,7 @@ class Trial:
         rankings["the worker"] = self.match_in_worker([self.records[event] for event in order], top)
         for path, found in rankings.items():
             self.counts.compared += 1
-            for event, ranking in zip(order, found, strict=False):
+            for event, ranking in zip(order[:SINGLE_EVENTS] if path == "match" else order, found, strict=True):
                 self.counts.rows += len(ranking)
                 if ranking != expected[event]:
                     yield self.describe(f"{path}, {len(found)} events, top {top}", event, ranking, expected[event])

@@ -10,17 +10,25 @@ import msgspec
 from tocsin.index.logic.attribute_names import attribute_name
 from tocsin.schemas.expression import (
     Attribute,
+    Cidr,
     Contains,
+    ContainsAll,
+    EndsWith,
+    EqualsSet,
     Exists,
+    Glob,
+    In,
+    Keywords,
     Leaf,
     Matches,
     NotExists,
     NotIn,
     Range,
     RecordLeaf,
+    StartsWith,
+    Version,
     Within,
 )
-from tocsin.schemas.traits import Evaluation
 from tocsin.schemas.values import Number, Value, value_key
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -133,11 +141,9 @@ class Vocabulary:
 
         The literals of ``within`` and of a strong ``not_in`` do not test that the attribute is present.
         """
-        if type(leaf) is Range:
-            return self.range(leaf)
-        if leaf.traits.evaluation is Evaluation.SIDE_INDEX:
-            return self._record_predicate(leaf) << 1  # type: ignore[arg-type]
         match leaf:
+            case Range():
+                return self.range(leaf)
             case Contains(attribute, text):
                 return self._predicate(ContainsText(self._attribute(attribute), text)) << 1
             case NotIn(attribute, values):
@@ -151,7 +157,9 @@ class Vocabulary:
                 return self._predicate(Outside(self._attribute(attribute), tuple(sorted(terms)))) << 1 | 1
             case Matches(attribute, pattern):
                 return self._predicate(MatchesPattern(self._attribute(attribute), pattern)) << 1
-        raise TypeError(f"{type(leaf).__name__} is not a basic leaf")
+        if isinstance(leaf, RecordLeaf):
+            return self._record_predicate(leaf) << 1
+        raise _unreduced_error(leaf)
 
     def _record_predicate(self, leaf: RecordLeaf) -> int:
         """Intern a record leaf as a term of a reserved attribute; `tocsin.index.block.side_indexes` sets its mask."""
@@ -216,3 +224,10 @@ class Vocabulary:
 
     def _predicate(self, predicate: Predicate) -> int:
         return self.predicates.setdefault(predicate, len(self.predicates))
+
+
+def _unreduced_error(
+    leaf: In | ContainsAll | EqualsSet | StartsWith | EndsWith | Glob | Version | Cidr | Keywords,
+) -> TypeError:
+    """Return the error for a leaf that `literal` never gets. The annotation lets mypy report a new kind of leaf."""
+    return TypeError(f"{type(leaf).__name__} is not a basic leaf")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from functools import partial
-from typing import TypeVar
+from typing import assert_never
 
 import msgspec
 import numpy as np
@@ -51,8 +51,6 @@ from tocsin.schemas.functions.structure import Paths, items_of
 
 PLAN = "side_plan"
 """The name of the array that holds a segment's `Plan` as MessagePack."""
-
-Kind = TypeVar("Kind")
 
 
 class Plan(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
@@ -99,21 +97,42 @@ def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Collection[str], b
     build
         Builds a nested index.
     """
-    elements, counts, near = _of_kind(leaves, Element), _of_kind(leaves, AtLeast), _of_kind(leaves, Near)
-    shapes: dict[int, GeoDistance | GeoBox] = {**_of_kind(leaves, GeoDistance), **_of_kind(leaves, GeoBox)}
-    comparisons: list[Comparison] = [
-        (attribute_name(leaf.attribute), leaf.relation, attribute_name(leaf.other), row)
-        for row, leaf in _of_kind(leaves, Compare).items()
-    ]
+    elements, counts, near = dict[int, Element](), dict[int, AtLeast](), dict[int, Near]()
+    circles, boxes = dict[int, GeoDistance](), dict[int, GeoBox]()
+    nulls, objects = dict[str, int](), dict[str, int]()
+    comparisons, differences = list[Comparison](), list[tuple[str, str, int]]()
+    for row, leaf in leaves.items():
+        match leaf:
+            case Element():
+                elements[row] = leaf
+            case AtLeast():
+                counts[row] = leaf
+            case Near():
+                near[row] = leaf
+            case GeoDistance():
+                circles[row] = leaf
+            case GeoBox():
+                boxes[row] = leaf
+            case ExplicitNull():
+                nulls[leaf.attribute] = row
+            case IsObject():
+                objects[leaf.attribute] = row
+            case Compare():
+                comparisons.append((attribute_name(leaf.attribute), leaf.relation, attribute_name(leaf.other), row))
+            case Distinct():
+                differences.append((leaf.attribute, leaf.other, row))
+            case _:
+                assert_never(leaf)
+    shapes: dict[int, GeoDistance | GeoBox] = {**circles, **boxes}
     names = [*attributes, *(name for left, _, right, _ in comparisons for name in (left, right))]
     plan = Plan(
         sorted({prefix for name in names if (prefix := fields_prefix(name)) is not None}),
         sorted({leaf.attribute for leaf in elements.values()}),
         list(dict.fromkeys((leaf.attribute, leaf.lon_attribute) for leaf in shapes.values())),
-        {leaf.attribute: row for row, leaf in _of_kind(leaves, ExplicitNull).items()},
-        {leaf.attribute: row for row, leaf in _of_kind(leaves, IsObject).items()},
+        nulls,
+        objects,
         comparisons,
-        [(leaf.attribute, leaf.other, row) for row, leaf in _of_kind(leaves, Distinct).items()],
+        differences,
         sorted(set(map(joined_name, near.values()))),
     )
     if not leaves and not plan.fields:
@@ -129,10 +148,6 @@ def side_arrays(leaves: Mapping[int, RecordLeaf], attributes: Collection[str], b
     if near:
         arrays |= put_below(proximity_arrays(list(near.values()), list(near), plan.texts, build), "near")
     return arrays
-
-
-def _of_kind(leaves: Mapping[int, RecordLeaf], kind: type[Kind]) -> dict[int, Kind]:
-    return {row: leaf for row, leaf in leaves.items() if isinstance(leaf, kind)}
 
 
 class SideIndexes:
