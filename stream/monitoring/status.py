@@ -84,7 +84,13 @@ class Rates(msgspec.Struct):
     ratification_differences: int = 0
 
 
-class Status(msgspec.Struct):
+class _KeywordFields(msgspec.Struct, kw_only=True):
+    """Fields of `Status` that come last, so that the fields of its subclasses keep their positions."""
+
+    subscription_lag: int | None = None
+
+
+class Status(_KeywordFields):
     """A job's status. Unavailable parts are None; ``kafka`` and ``index_error`` then hold the error messages.
 
     While the brokers do not answer, the job is neither ``alive`` nor ``ready``, whatever it reports itself.
@@ -103,7 +109,6 @@ class Status(msgspec.Struct):
     index_error: str | None = None
     rates: Rates | None = None
     stalled_seconds: float | None = None
-    subscription_lag: int | None = None
 
 
 def status_of(settings: Settings, endpoint: str | None = None) -> Status:
