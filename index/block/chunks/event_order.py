@@ -38,6 +38,8 @@ _MIN_POSTINGS = 1024
 _MIN_GAIN = 0.05
 """Events are sorted only if that is expected to save this fraction of the reads."""
 
+_MAX_USES = 32
+"""A plan serves this many blocks, because making one can take a fifth of a block's time."""
 
 _COST_EXPONENT = 0.5
 """The cost of a read grows with this power of the chunk size: four times the events, twice the cost."""
@@ -103,17 +105,27 @@ class ChunkPlanner:
         self._axes, self._tags = load_group(EndpointArrays, parts), tags
         self._kinds = PredicateOffsets.of(self._rows, self._postings)
         self._counters: list[Int64s] = []  # idle arrays of zeros, so that threads can share the planner
+        self._plans: dict[tuple[int, ...], tuple[int, tuple[int, int]]] = {}  # each with the number of its uses
 
     def order(self, translated: TranslatedBlock, sizes: Sequence[int]) -> EventOrder:
         """Return the plan for a block. ``sizes`` lists the allowed maximum chunk sizes, ascending."""
         events = translated.size.item(EVENTS)
-        sort_attribute, size = self._plan(translated, sizes) if events > sizes[0] else (-1, sizes[0])
+        sort_attribute, size = self._reuse_plan(translated, sizes) if events > sizes[0] else (-1, sizes[0])
         if sort_attribute < 0:
             return identity_order(events, size)
         key = np.empty(events, np.int64)
         fill_keys(translated, sort_attribute, key)
         event = np.argsort(key, kind="stable")
         return EventOrder(event, chunk_boundaries(key[event], size), True)
+
+    def _reuse_plan(self, translated: TranslatedBlock, sizes: Sequence[int]) -> tuple[int, int]:
+        """Return the plan of a recent block of about this size, or a new one. A stream's statistics change slowly."""
+        key = (translated.size.item(EVENTS) - 1).bit_length(), *sizes
+        uses, plan = self._plans.get(key, (_MAX_USES, None))
+        if plan is None or uses >= _MAX_USES:
+            uses, plan = 0, self._plan(translated, sizes)
+        self._plans[key] = uses + 1, plan
+        return plan
 
     def _plan(self, translated: TranslatedBlock, sizes: Sequence[int]) -> tuple[int, int]:
         """Return the attribute to sort by, or -1, and the chunk size."""

@@ -10,6 +10,7 @@ import pytest
 from tests.support.planning import planned
 from tocsin.index.block import matcher as matching
 from tocsin.index.block.candidates import touched
+from tocsin.index.block.chunks import event_order
 from tocsin.index.block.chunks.event_order import chunk_boundaries
 from tocsin.index.block.chunks.translated_block import TERMS
 from tocsin.index.block.engine import BlockEngine
@@ -223,3 +224,11 @@ def test_large_chunks_are_not_used_if_the_masks_would_exceed_the_cache() -> None
         patch.setattr(matching, "_LONG_MASKS", 1 << 10)
         assert not _long_chunks(BlockEngine().open(parts), events)
     assert _long_chunks(BlockEngine().open(parts), events)
+
+
+def test_a_plan_is_reused_and_then_follows_the_events(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(event_order, "_MAX_USES", 2)
+    rng = random.Random(1)
+    _, matcher = _open([_months(rng) for _ in range(2000)])
+    mixed, empty = [_random_event(rng) for _ in range(EVENTS)], [Event({})] * EVENTS
+    assert [_order(matcher, events) is None for events in (empty, mixed, mixed)] == [True, True, False]
