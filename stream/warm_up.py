@@ -15,9 +15,13 @@ from pathlib import Path
 from typing import Literal
 
 import msgspec
+import numpy as np
 import pyarrow as pa
 
-from tocsin.index.alerts.messages import AlertEvent, Definition, MatchGroup
+from tocsin.index.alerts.columns import GROUP_COLUMNS
+from tocsin.index.alerts.definitions import Definition
+from tocsin.index.alerts.keys import changed_data, present_masks, read_values
+from tocsin.index.alerts.members import MemberTable, pack_members
 from tocsin.index.alerts.state import AlertState
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.search import match_block
@@ -151,9 +155,14 @@ def _compare_long_fields() -> None:
 
 
 def _apply_policies() -> None:
-    state = AlertState()
+    """Call the kernels of policies without an engine, on arrays of the types that its matches give."""
+    state, block, rows = AlertState(), EventBlock.from_events([Event({"a": ("x",)})]), np.zeros(1, np.int64)
+    changed_data(block, read_values(block, "a", rows))
+    present_masks(block)
+    pack_members(MemberTable().number(rows, rows, 1), rows, np.zeros((GROUP_COLUMNS, 1), np.int64))
+    state.update([Definition(b"a", b'{"silence":"1s","expect":true}')])
+    state.start_deadlines(0)
     state.update([Definition(b"a", b'{"silence":"1s"}')])
-    state.process([AlertEvent(0, 0, [MatchGroup(b"{}", [b"a"], [0])], [])])
     list(state.advance(0))
 
 

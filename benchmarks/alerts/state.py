@@ -7,7 +7,8 @@ import random
 import tempfile
 import threading
 import time
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
@@ -16,13 +17,17 @@ import msgspec
 import psutil
 
 from benchmarks.support.samples import Samples
-from tocsin.index.alerts.messages import AlertEvent, Definition, MatchGroup
+from tocsin.index.alerts.batch import AlertBatch
+from tocsin.index.alerts.builder import Group, batch_of
+from tocsin.index.alerts.columns import MATCHED
+from tocsin.index.alerts.definitions import Definition
+from tocsin.index.alerts.last_match import events_of
 from tocsin.index.alerts.state import AlertState
-from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.stream.alerts.position import AlertOutput, Position
-from tocsin.stream.alerts.rounds import MessageSpool, merge_by_time
-from tocsin.stream.alerts.snapshots import snapshot_rows
+from tocsin.stream.alerts.replay import LogReplay
+from tocsin.stream.alerts.snapshots import snapshot_parts
 from tocsin.stream.alerts.stage import AlertStage, StageContext
+from tocsin.stream.alerts.waiting import Waiting, WaitingEvents
 from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.jvm.broker import Broker
@@ -54,33 +59,36 @@ def measure_state(keys: int) -> StateRow:
 def _measure_state(keys: int) -> StateRow:
     state, pairs, rng = AlertState(10**11), keys // MATCHES, random.Random(SEED)
     state.update([Definition(b"s%d" % n, b'{"per":["k"],"cooldown":"1h"}') for n in range(SUBSCRIPTIONS)])
-    state.process(_events([0]))  # loads the kernel
+    deque(state.process(_events([0])), 0)  # loads the kernel
     before = psutil.Process().memory_info().rss
     for start in range(0, pairs, 200):
-        state.process(_events(range(start, min(start + 200, pairs))))
+        deque(state.process(_events(range(start, min(start + 200, pairs)))), 0)
     resident = psutil.Process().memory_info().rss - before
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name:
-        samples = (_events(rng.choices(range(pairs), k=SAMPLE)) for _ in range(REPEATS))
+        samples = (rng.choices(range(pairs), k=SAMPLE) for _ in range(REPEATS))
         times = [1e6 * _time_round(state, events, Path(name)) / SAMPLE / MATCHES for events in samples]
         return StateRow(keys, times, resident / keys, _time_restarts(state, Path(name)))
 
 
-def _events(numbers: Iterable[int]) -> list[AlertEvent]:
-    def group(number: int) -> MatchGroup:
+def _events(numbers: Sequence[int]) -> AlertBatch:
+    """Return events with these keys. Unlike a worker's batch, this one repeats an id for each match."""
+
+    def group(number: int) -> Group:
         ids = [b"s%d" % ((number * MATCHES + n) % SUBSCRIPTIONS) for n in range(MATCHES)]
-        return MatchGroup(b'{"k":["host-%d"]}' % number, ids, [2**20] * MATCHES)
+        return Group(MATCHED, b'{"k":["host-%d"]}' % number, ids, [2**20] * MATCHES)
 
-    return [AlertEvent(0, 0, [group(number)], [], ("tocsin.events", 0, number, None)) for number in numbers]
+    events = events_of([(0, 0, ("tocsin.events", 0, number, None)) for number in numbers])
+    return batch_of(events, [[group(number)] for number in numbers])
 
 
-def _time_round(state: AlertState, events: list[AlertEvent], folder: Path) -> float:
-    """Time a round of two partitions, from the messages of the log on. The stage also pauses the garbage collector."""
-    with closing(MessageSpool(folder)) as spool, no_garbage_collection():
-        for start in range(0, len(events), 1_000):
-            spool.add(b"%d" % (start // 1_000 % 2), msgspec.msgpack.encode(events[start : start + 1_000]))
-        events.clear()
+def _time_round(state: AlertState, numbers: list[int], folder: Path) -> float:
+    """Time a round of two partitions, from the messages of the log on."""
+    with closing(WaitingEvents(folder)) as waiting:
+        for start in range(0, len(numbers), 1_000):
+            message = Waiting(("tocsin.events", start // 1_000 % 2, 0), start, (0, 0), 0)
+            waiting.add(message, _events(numbers[start : start + 1_000]).encode())
         began = time.thread_time()
-        alerts = sum(len(state.process(some)) for some in merge_by_time(spool))
+        alerts = [firings for batch, order in waiting.release(0) for firings in state.process(batch, order)]
         assert not alerts, "every key is known"
         return time.thread_time() - began
 
@@ -91,9 +99,10 @@ def _time_restarts(state: AlertState, folder: Path) -> Samples:
         ensure_topics(settings)
         with clients.BrokerMetadata(settings) as ends:
             output = AlertOutput.open(settings, ends)
-        with closing(output.producer):
-            for row in snapshot_rows(state, "benchmark"):
-                output.producer.commit_rows([row])
+        with closing(output.producer), closing(LogReplay(folder)) as replay:
+            replay.state = state
+            for part in snapshot_parts(replay, "benchmark"):
+                output.producer.commit_rows(part)
             context = StageContext(settings, Encoding(), folder, IndexProgress(0, {}), Instruments("").alerts, print)
             position = Position(output.topic.id, 0, snapshot="benchmark")
             return [_time_restart(AlertStage(context, output, position), state.keys) for _ in range(RESTARTS)]
@@ -111,5 +120,5 @@ def _time_restart(stage: AlertStage, keys: int) -> float:
     seconds = time.monotonic() - began
     stage.stopping.set()
     thread.join()
-    assert stage.state.keys == keys
+    assert stage.log.state.keys == keys
     return seconds

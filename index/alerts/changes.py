@@ -7,9 +7,12 @@ from typing import NamedTuple, Protocol
 
 import numpy as np
 
-from tocsin.index.alerts.messages import Definition
+from tocsin.index.alerts.definitions import Definition, attribute_mask, compile_policy
 from tocsin.index.segments.deletions import Ordinals
 from tocsin.index.segments.segment import Segment
+from tocsin.schemas.alerts import AlertPolicy
+from tocsin.schemas.expression import Expression
+from tocsin.schemas.validation.policy_warnings import compared_attributes
 
 PolicySegment = tuple[Segment, Ordinals]
 """A segment of subscriptions with policies, and its deleted ordinals."""
@@ -67,8 +70,15 @@ def _is_rolled_back(before: Ordinals, now: Ordinals) -> bool:
 
 
 def _definitions(segment: Segment, deleted: Ordinals) -> Iterator[Definition]:
-    rows, skipped = segment.rows, set(deleted.tolist())
+    rows, skipped, paused = segment.rows, set(deleted.tolist()), set(segment.rows.paused.tolist())
+    is_observing = any(shape.on_change and not shape.has_until for shape in rows.key_shapes.shapes)
+    filters = [s.expression for s in rows.subscriptions()] if is_observing else None
     columns = zip(rows.ids, rows.policy_rows, rows.labels, rows.topic_rows, rows.validity_periods(), strict=True)
     for ordinal, (id_, policy, labels, topic, period) in enumerate(columns):
         if ordinal not in skipped:
-            yield Definition(id_, policy, labels, topic, *period)
+            compared = 0 if filters is None else _compared_mask(compile_policy(policy).options, filters[ordinal])
+            yield Definition(id_, policy, labels, topic, *period, ordinal in paused, compared)
+
+
+def _compared_mask(policy: AlertPolicy, expression: Expression) -> int:
+    return attribute_mask(compared_attributes(expression)) if policy.on_change and not policy.until else 0

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import numpy as np
+import numpy.typing as npt
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.kernels import link_entries
 from tocsin.index.alerts.layout import Int64s, Tables
+from tocsin.index.alerts.storage import link_entries
 from tocsin.index.columns.slices import slice_indices
 
 KEPT_SHARE = 0.875
@@ -27,19 +28,19 @@ def compact(tables: Tables) -> Tables:
     """Return the state without removed subscriptions, expired entries and unused blobs, and within its limit."""
     counters, rules = tables.counters.copy(), tables.rules
     entries = tables.entries[: counters[at.ENTRIES]]
-    is_needed = (entries[:, at.EXPIRES] > counters[at.CLOCK]) | (
-        entries[:, at.FLAGS] & (at.OPEN | at.AWAITS_RESOLVED) != 0
-    )
-    kept = np.flatnonzero(is_needed & (rules[entries[:, at.SLOT], at.IS_LIVE] != 0))
+    kept = np.flatnonzero(are_needed(tables))
     slots, blobs = entries[kept, at.SLOT], entries[kept, at.BLOB]
-    has_blob = (blobs != at.NONE) & (entries[kept, at.FLAGS] != at.AWAITS_RESOLVED)
+    has_blob = blobs != at.NONE
+    if counters[at.RULES] == at.FIRST_RULES:
+        has_blob &= entries[kept, at.FLAGS] & at.AWAITS_RESOLVED == 0
     has_blob[has_blob] = tables.arena[blobs[has_blob] + 1] > 0
     words = np.zeros(len(kept), np.int64)
     words[has_blob] = at.BLOB_HEADER + tables.arena[blobs[has_blob]]
 
     budget = int(KEPT_SHARE * counters[at.LIMIT_BYTES])
     if used_bytes(counters) > counters[at.LIMIT_BYTES] and at.ENTRY_BYTES * len(kept) + 8 * words.sum() > budget:
-        stays = choose_survivors(slots, entries[kept, at.TOUCHED], at.ENTRY_BYTES + 8 * words, budget)
+        touched = np.where(entries[kept, at.FLAGS] & at.IS_EXPECTED, counters[at.EVENTS], entries[kept, at.TOUCHED])
+        stays = choose_survivors(slots, touched, at.ENTRY_BYTES + 8 * words, budget)
         rules[:, at.EVICTED] += np.bincount(np.delete(slots, stays), minlength=len(rules))
         kept, slots, blobs, words = kept[stays], slots[stays], blobs[stays], words[stays]
     rules[:, at.KEYS] = np.bincount(slots, minlength=len(rules))
@@ -53,6 +54,18 @@ def compact(tables: Tables) -> Tables:
     np.take(tables.arena, slice_indices(blobs, words), out=fresh.arena[: counters[at.WORDS]], mode="clip")
     link_entries(fresh)
     return fresh
+
+
+def are_needed(tables: Tables) -> npt.NDArray[np.bool_]:
+    """Return whether each entry has a subscription and has not expired."""
+    counters, rules = tables.counters, tables.rules
+    entries = tables.entries[: counters[at.ENTRIES]]
+    has_ended = (rules[:, at.NOT_AFTER] < counters[at.CLOCK]) & (counters[at.RULES] != at.FIRST_RULES)
+    holding = np.where(has_ended, at.ARMED, at.ARMED | at.HELD)
+    slots = entries[:, at.SLOT]
+    is_current = (entries[:, at.EXPIRES] > counters[at.CLOCK]) | (entries[:, at.FLAGS] & holding[slots] != 0)
+    is_needed: npt.NDArray[np.bool_] = is_current & (rules[slots, at.IS_LIVE] != 0)
+    return is_needed
 
 
 def choose_survivors(slots: Int64s, touched: Int64s, sizes: Int64s, budget: int) -> Int64s:
@@ -79,10 +92,12 @@ def allocate(rules: Int64s, counters: Int64s) -> Tables:
     capacity = max(int(counters[at.FULL_BYTES]) // at.ENTRY_BYTES + 1, int(counters[at.ENTRIES]))
     words = max(int(counters[at.FULL_BYTES]) // 8, int(counters[at.WORDS])) + SPARE_WORDS
     buckets = 1 << (capacity // 2).bit_length()
+    arena = np.zeros(words, np.int64)
     return Tables(
         rules,
         np.empty((capacity, at.ENTRY_COLUMNS), np.int64),
-        np.zeros(words, np.int64),
+        arena,
+        arena.view(np.uint8),
         counters,
         np.full(buckets, at.NONE, np.int32),
         np.full(buckets, at.NONE, np.int32),

@@ -1,37 +1,65 @@
 """The rules of alert policies, over the arrays of `tocsin.index.alerts.layout`.
 
 `tocsin.index.reference.alert_oracle` defines the results. A kernel stops when the state or the output is full, and
-continues where it stopped when it is called again.
+continues where it stopped when it is called again. ``groups`` is a `tocsin.index.alerts.steps.Groups`.
 """
 
 from __future__ import annotations
 
+import numpy as np
+
+from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE
+from tocsin.index.alerts.steps import GROUP, SCORE, SLOT
+from tocsin.index.alerts.storage import (
+    bucket_of,
+    deadline_of,
+    emit,
+    empty_blob,
+    find_entry,
+    find_or_add,
+    has_current_rules,
+    has_expired,
+    is_blob_empty,
+    link_run,
+    push_timer,
+    replace_first_timer,
+    store_text,
+)
+from tocsin.index.alerts.value_texts import read_word
+from tocsin.index.alerts.windows import add_to_window, trim_window
 from tocsin.index.block.simd.prefetch import prefetch
 from tocsin.index.jit.kernel import inlined, kernel
 
 _AHEAD = 8
 """An entry is prefetched this many steps before its use, and its bucket twice as many."""
 
+_ROUNDING = 2.0**-51
+"""The relative error that doubles can add to a difference of decimal numbers."""
+
+_SPREAD = 0x2545F4914F6CDD1D
+
 
 @kernel
-def apply_steps(steps, start, tables):  # type: ignore[no-untyped-def]
+def apply_steps(groups, steps, start, tables):  # type: ignore[no-untyped-def]
     """Apply the steps from ``start`` on, and return the first one that is left."""
     counters = tables.counters
-    for step in range(start, len(steps.slot)):
-        slot, group = steps.slot[step], steps.group[step]
+    for step in range(start, len(steps)):
+        slot, group = steps[step, SLOT], steps[step, GROUP]
         if counters[at.ENTRIES] * at.ENTRY_BYTES + 8 * counters[at.WORDS] > counters[at.FULL_BYTES]:
             return step
         if counters[at.OUTPUTS] + 2 > len(tables.output):
             return step
-        if step + 2 * _AHEAD < len(steps.slot):
-            _prefetch_entries(steps, step, tables)
-        if slot >= 0:
-            _match(steps, group, slot, steps.score[step], tables)
-        elif slot == at.OBSERVATION and not _end_runs(steps, group, tables):
-            return step
-    return len(steps.slot)
+        if step + 2 * _AHEAD < len(steps):
+            _prefetch_entries(groups, steps, step, tables)
+        role = groups.columns[col.ROLE, group]
+        if role == col.OBSERVED:
+            if not _end_unmatched_runs(groups, group, tables):
+                return step
+        elif slot != NONE and groups.events[col.LOGGED, groups.owner[group]] >= tables.rules[slot, at.SINCE]:
+            _apply_member(groups, group, role, slot, steps[step, SCORE], tables)
+    return len(steps)
 
 
 @kernel
@@ -40,285 +68,302 @@ def fire_timers(tables):  # type: ignore[no-untyped-def]
 
     A match does not touch the heap, so an item can be earlier than its entry's deadline. It is then moved.
     """
-    entries, timers, counters = tables.entries, tables.timers, tables.counters
+    entries, timers, counters, rules = tables.entries, tables.timers, tables.counters, tables.rules
     while counters[at.TIMERS] and timers[0, 0] <= counters[at.CLOCK]:
         if counters[at.OUTPUTS] == len(tables.output):
             return False
         entry = timers[0, 1]
-        slot = entries[entry, at.SLOT]
-        deadline = entries[entry, at.NEWEST] + tables.rules[slot, at.SILENCE]
+        slot, deadline = entries[entry, at.SLOT], deadline_of(entry, tables)
         if deadline > timers[0, 0]:
-            _replace_first_timer(deadline, entry, tables)
+            replace_first_timer(deadline, entry, tables)
             continue
         counters[at.TIMERS] -= 1
-        _replace_first_timer(timers[counters[at.TIMERS], 0], timers[counters[at.TIMERS], 1], tables)
-        entries[entry, at.FLAGS] = 0
-        if tables.rules[slot, at.IS_LIVE] and deadline <= tables.rules[slot, at.NOT_AFTER]:
-            _emit(NONE, slot, at.SILENT, entries[entry, at.SCORE], entries[entry, at.BLOB], tables)
-            entries[entry, at.FLAGS] = at.AWAITS_RESOLVED if tables.rules[slot, at.RESOLVED] else 0
+        replace_first_timer(timers[counters[at.TIMERS], 0], timers[counters[at.TIMERS], 1], tables)
+        entries[entry, at.FLAGS] &= ~at.ARMED
+        entries[entry, at.DEADLINE] = deadline
+        expires = deadline - rules[slot, at.SILENCE] + rules[slot, at.LIFETIME]
+        entries[entry, at.EXPIRES] = max(entries[entry, at.EXPIRES], expires)
+        if rules[slot, at.IS_LIVE] and deadline <= rules[slot, at.NOT_AFTER]:
+            _report_silence(NONE, entry, tables)
     return True
 
 
-@kernel
-def link_entries(tables):  # type: ignore[no-untyped-def]
-    """Fill the empty hash tables and the heap from the entries."""
-    entries = tables.entries
-    tables.counters[at.TIMERS] = 0
-    for entry in range(tables.counters[at.ENTRIES]):
-        slot = entries[entry, at.SLOT]
-        bucket = _bucket(slot, entries[entry, at.KEY_LOW], tables)
-        entries[entry, at.NEXT], tables.buckets[bucket] = tables.buckets[bucket], entry
-        if entries[entry, at.FLAGS] & at.OPEN:
-            _link_run(entry, tables)
-        if entries[entry, at.FLAGS] & at.ARMED:
-            _push_timer(entries[entry, at.NEWEST] + tables.rules[slot, at.SILENCE], entry, tables)
+@inlined
+def _prefetch_entries(groups, steps, step, tables):  # type: ignore[no-untyped-def]
+    far, near = step + 2 * _AHEAD, step + _AHEAD
+    bucket = bucket_of(steps[far, SLOT], groups.digests[groups.columns[col.KEY, steps[far, GROUP]], 0], tables)
+    prefetch(tables.buckets, bucket)  # type: ignore[no-untyped-call]
+    bucket = bucket_of(steps[near, SLOT], groups.digests[groups.columns[col.KEY, steps[near, GROUP]], 0], tables)
+    if tables.buckets[bucket] != NONE:
+        prefetch(tables.entries[tables.buckets[bucket]], 0)  # type: ignore[no-untyped-call]
+        prefetch(tables.entries[tables.buckets[bucket]], at.BLOB)  # type: ignore[no-untyped-call]
 
 
 @inlined
-def _match(steps, group, slot, score, tables):  # type: ignore[no-untyped-def]
-    rules, entries, time = tables.rules, tables.entries, steps.groups[group, at.TIME]
-    entry = _find_or_add(slot, steps.groups[group, at.GROUP_KEY_LOW], steps.groups[group, at.GROUP_KEY_HIGH], tables)
-    if rules[slot, at.SILENCE]:
-        _break_silence(steps, group, entry, score, tables)
-    elif _is_due(steps, group, entry, tables) and (
+def _apply_member(groups, group, role, slot, score, tables):  # type: ignore[no-untyped-def]
+    key = groups.columns[col.KEY, group]
+    low, high = groups.digests[key, 0], groups.digests[key, 1]
+    if role == col.UNTIL:
+        entry = find_entry(slot, low, high, tables)
+        if entry != NONE and _is_unmatched_run(groups, group, entry, tables):
+            _end_run(groups, group, entry, tables)
+    elif role == col.MATCHED:
+        _match(groups, group, find_or_add(slot, low, high, tables), score, tables)
+    elif role == col.EXPECTED:
+        _expect(groups, group, find_or_add(slot, low, high, tables), tables)
+
+
+@inlined
+def _match(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
+    rules, entries, event = tables.rules, tables.entries, groups.owner[group]
+    slot, time = entries[entry, at.SLOT], groups.events[col.TIME, event]
+    entries[entry, at.TOUCHED] = groups.sequence[event]
+    if rules[slot, at.KIND] >= at.FOLLOWS_RUNS and _is_late(time, entry, tables):
+        return
+    if rules[slot, at.KIND] == at.AWAITS_SILENCE:
+        _break_silence(groups, group, entry, score, tables)
+    elif _is_due(groups, group, entry, time, tables) and (
         not rules[slot, at.COOLDOWN] or time >= entries[entry, at.NOTIFIED] + rules[slot, at.COOLDOWN]
     ):
-        entries[entry, at.NOTIFIED] = time
-        entries[entry, at.FLAGS] |= at.HAS_NOTIFIED
-        _empty_blob(entry, tables)
-        _emit(group, slot, at.FIRING, score, NONE, tables)
+        _notify(groups, group, entry, score, tables)
     else:
         rules[slot, at.SUPPRESSED] += 1
-    expires = max(time, tables.counters[at.NOW]) + rules[slot, at.LIFETIME]
+        tables.counters[at.ALL_SUPPRESSED] += 1
+    _touch(time, entry, tables)
+
+
+@inlined
+def _is_due(groups, group, entry, time, tables):  # type: ignore[no-untyped-def]
+    rules, entries = tables.rules, tables.entries
+    slot = entries[entry, at.SLOT]
+    kind = rules[slot, at.KIND]
+    if kind == at.FOLLOWS_RUNS:
+        if not entries[entry, at.FLAGS] & at.OPEN or entries[entry, at.BLOB] == NONE:
+            _open_run(groups, group, entry, tables)
+        if entries[entry, at.FLAGS] & at.HAS_NOTIFIED:
+            return rules[slot, at.REPEAT] != 0 and time >= entries[entry, at.NOTIFIED] + rules[slot, at.REPEAT]
+        return not rules[slot, at.FOR] or time - entries[entry, at.STARTED] >= rules[slot, at.FOR]
+    if kind == at.EACH_MATCH:
+        return True
+    if kind == at.COMPARES_VALUES:
+        return _has_changed(groups, group, entry, tables)
+    if kind == at.COUNTS_MATCHES:
+        add_to_window(groups.sequence[groups.owner[group]], time, entry, tables)
+    else:
+        for start in range(groups.data_offsets[group], groups.data_offsets[group + 1], 8):
+            add_to_window(read_word(groups.data, start), time, entry, tables)
+    return trim_window(entries[entry, at.BLOB], rules[slot, at.WITHIN], tables.arena) >= rules[slot, at.COUNT]
+
+
+@kernel
+def _notify(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
+    entries = tables.entries
+    kind = tables.rules[entries[entry, at.SLOT], at.KIND]
+    entries[entry, at.NOTIFIED] = groups.events[col.TIME, groups.owner[group]]
+    entries[entry, at.FLAGS] |= at.HAS_NOTIFIED
+    emit(group, entry, at.FIRING, score, entries[entry, at.BLOB] if kind == at.COMPARES_VALUES else NONE, tables)
+    if kind == at.COMPARES_VALUES:
+        store_text(groups.data, groups.data_offsets, group, True, entry, tables)
+    elif kind != at.FOLLOWS_RUNS:
+        empty_blob(entry, tables)
+
+
+@inlined
+def _is_late(time, entry, tables):  # type: ignore[no-untyped-def]
+    """Return whether an event is late, and count it if so."""
+    newest = tables.entries[entry, at.NEWEST]
+    if time >= newest - tables.counters[at.GRACE] or not has_current_rules(tables):
+        return False
+    _count_late(newest, tables.entries[entry, at.SLOT], tables)
+    return True
+
+
+@inlined
+def _count_late(newest, slot, tables):  # type: ignore[no-untyped-def]
+    tables.rules[slot, at.LATE] += 1
+    tables.counters[at.ALL_LATE] += 1
+    tables.counters[at.LATE_SLOT], tables.counters[at.LATE_BEFORE] = slot, newest
+
+
+@inlined
+def _touch(time, entry, tables):  # type: ignore[no-untyped-def]
+    entries = tables.entries
+    expires = max(time, tables.counters[at.NOW]) + tables.rules[entries[entry, at.SLOT], at.LIFETIME]
     entries[entry, at.EXPIRES] = max(entries[entry, at.EXPIRES], expires)
     entries[entry, at.NEWEST] = max(entries[entry, at.NEWEST], time)
-    entries[entry, at.TOUCHED] = steps.groups[group, at.EVENT]
 
 
 @inlined
-def _bucket(slot, key_low, tables):  # type: ignore[no-untyped-def]
-    return (key_low ^ (slot * 0x9E3779B1)) & (len(tables.buckets) - 1)
+def _begin_incident(time, position, entry, tables):  # type: ignore[no-untyped-def]
+    """Derive an id from the subscription, the key and the beginning. It is odd, so 0 can stand for none."""
+    mixed = tables.rules[tables.entries[entry, at.SLOT], at.ID_HASH] ^ tables.entries[entry, at.KEY_HIGH]
+    for part in (time, position):
+        mixed = (mixed ^ part) * _SPREAD
+        mixed ^= mixed >> 29
+    tables.entries[entry, at.INCIDENT] = mixed | 1
+
+
+@kernel
+def _open_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+    """Open a run unless it is open, and store its key. Release 0.2.0 stored none."""
+    entries, event = tables.entries, groups.owner[group]
+    if not entries[entry, at.FLAGS] & at.OPEN:
+        time, offset = groups.events[col.TIME, event], groups.events[col.OFFSET, event]
+        entries[entry, at.FLAGS] = entries[entry, at.FLAGS] & at.IS_LINKED | at.OPEN
+        entries[entry, at.STARTED] = time
+        _begin_incident(time, offset if offset >= 0 else groups.sequence[event], entry, tables)
+        link_run(entry, tables)
+    if has_current_rules(tables):
+        store_text(groups.keys, groups.key_offsets, groups.columns[col.KEY, group], False, entry, tables)
 
 
 @inlined
-def _prefetch_entries(steps, step, tables):  # type: ignore[no-untyped-def]
-    far, near = step + 2 * _AHEAD, step + _AHEAD
-    bucket = _bucket(steps.slot[far], steps.groups[steps.group[far], at.GROUP_KEY_LOW], tables)
-    prefetch(tables.buckets, bucket)  # type: ignore[no-untyped-call]
-    entry = tables.buckets[_bucket(steps.slot[near], steps.groups[steps.group[near], at.GROUP_KEY_LOW], tables)]
-    if entry != NONE:
-        prefetch(tables.entries[entry], 0)  # type: ignore[no-untyped-call]
-        prefetch(tables.entries[entry], at.BLOB)  # type: ignore[no-untyped-call]
+def _is_unmatched_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+    """Return whether an entry has an open run that the event did not match."""
+    return (
+        tables.entries[entry, at.TOUCHED] != groups.sequence[groups.owner[group]]
+        and tables.entries[entry, at.FLAGS] & at.OPEN != 0
+        and not has_expired(entry, tables)
+    )
 
 
-@inlined
-def _find_or_add(slot, low, high, tables):  # type: ignore[no-untyped-def]
-    """Return the entry of a subscription and a key. One that has expired starts from nothing, like a new one."""
-    entries, bucket = tables.entries, _bucket(slot, low, tables)
-    entry = tables.buckets[bucket] + 0
-    while entry != NONE and not (
-        entries[entry, at.KEY_LOW] == low and entries[entry, at.KEY_HIGH] == high and entries[entry, at.SLOT] == slot
-    ):
-        entry = entries[entry, at.NEXT]
-    if entry == NONE:
-        entry = tables.counters[at.ENTRIES]
-        tables.counters[at.ENTRIES] += 1
-        tables.rules[slot, at.KEYS] += 1
-        entries[entry, at.KEY_LOW], entries[entry, at.KEY_HIGH], entries[entry, at.SLOT] = low, high, slot
-        entries[entry, at.NEXT], tables.buckets[bucket] = tables.buckets[bucket], entry
-        entries[entry, at.NEXT_RUN] = NONE
-    elif entries[entry, at.EXPIRES] > tables.counters[at.CLOCK] or entries[entry, at.FLAGS] & (
-        at.OPEN | at.AWAITS_RESOLVED
-    ):
-        return entry
-    entries[entry, at.FLAGS], entries[entry, at.STARTED], entries[entry, at.BLOB] = 0, 0, NONE
-    entries[entry, at.NEWEST] = entries[entry, at.EXPIRES] = entries[entry, at.NOTIFIED] = NEVER
-    return entry
-
-
-@inlined
-def _is_due(steps, group, entry, tables):  # type: ignore[no-untyped-def]
-    rules, entries, time = tables.rules, tables.entries, steps.groups[group, at.TIME]
-    slot = entries[entry, at.SLOT]
-    if rules[slot, at.COUNT]:
-        if rules[slot, at.IS_DISTINCT]:
-            for word in range(steps.groups[group, at.DATA_START], steps.groups[group, at.DATA_STOP]):
-                _add_to_window(steps.data[word], time, entry, tables)
-        else:
-            _add_to_window(steps.groups[group, at.EVENT], time, entry, tables)
-        return _trim_window(entries[entry, at.BLOB], rules[slot, at.WITHIN], tables.arena) >= rules[slot, at.COUNT]
-    if rules[slot, at.ON_CHANGE]:
-        if not entries[entry, at.FLAGS] & at.OPEN:
-            entries[entry, at.FLAGS], entries[entry, at.STARTED] = at.OPEN, time
-            _link_run(entry, tables)
-        is_old_enough = not rules[slot, at.FOR] or time - entries[entry, at.STARTED] >= rules[slot, at.FOR]
-        return is_old_enough and not entries[entry, at.FLAGS] & at.HAS_NOTIFIED
+@kernel
+def _end_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+    """End an open run unless the event is late, and return whether it has ended."""
+    entries, rules, time = tables.entries, tables.rules, groups.events[col.TIME, groups.owner[group]]
+    if _is_late(time, entry, tables):
+        return False
+    if entries[entry, at.FLAGS] & at.HAS_NOTIFIED and rules[entries[entry, at.SLOT], at.RESOLVED]:
+        emit(group, entry, at.ENDED, 0, NONE, tables)
+    entries[entry, at.FLAGS] &= at.IS_LINKED
+    empty_blob(entry, tables)
+    if has_current_rules(tables):
+        _touch(time, entry, tables)
     return True
 
 
 @kernel
-def _add_to_window(value, time, entry, tables):  # type: ignore[no-untyped-def]
-    """Keep the newest time of the ``count`` newest values. Older values cannot decide whether a match is due."""
-    arena, blob = tables.arena, tables.entries[entry, at.BLOB]
-    most = 2 * tables.rules[tables.entries[entry, at.SLOT], at.COUNT]
-    length, oldest = 0, 0
-    if blob != NONE:
-        length, oldest = arena[blob + 1], blob + BLOB_HEADER
-        for pair in range(oldest, oldest + length, 2):
-            if arena[pair] == value:
-                arena[pair + 1] = max(arena[pair + 1], time)
-                return
-            if arena[pair + 1] < arena[oldest + 1]:
-                oldest = pair
-    if length == most:
-        if time > arena[oldest + 1]:
-            arena[oldest], arena[oldest + 1] = value, time
-        return
-    if blob == NONE or length == arena[blob]:
-        larger = _allocate(min(most, max(4, 2 * length)), entry, tables)
-        for word in range(BLOB_HEADER, BLOB_HEADER + length):
-            arena[larger + word] = arena[blob + word]
-        blob = larger
-    arena[blob + BLOB_HEADER + length], arena[blob + BLOB_HEADER + length + 1] = value, time
-    arena[blob + 1] = length + 2
+def _end_unmatched_runs(groups, group, tables):  # type: ignore[no-untyped-def]
+    """End the runs of a key that its event did not match, and unlink closed ones. Return False if the output is full.
 
-
-@kernel
-def _trim_window(blob, within, arena):  # type: ignore[no-untyped-def]
-    """Drop the times at or before the newest one minus ``within``, and return how many remain."""
-    if blob == NONE:
-        return 0
-    first, newest = blob + BLOB_HEADER, NEVER
-    stop = first + arena[blob + 1]
-    for pair in range(first, stop, 2):
-        newest = max(newest, arena[pair + 1])
-    kept = first
-    for pair in range(first, stop, 2):
-        if arena[pair + 1] > newest - within:
-            arena[kept], arena[kept + 1] = arena[pair], arena[pair + 1]
-            kept += 2
-    arena[blob + 1] = kept - first
-    return (kept - first) // 2
-
-
-@kernel
-def _break_silence(steps, group, entry, score, tables):  # type: ignore[no-untyped-def]
-    """Report a silence that ends with this match, and remember the match for the next one."""
-    entries, arena, time = tables.entries, tables.arena, steps.groups[group, at.TIME]
-    slot, flags, blob = entries[entry, at.SLOT], entries[entry, at.FLAGS], entries[entry, at.BLOB]
-    duration = tables.rules[slot, at.SILENCE]
-    is_overdue = flags & at.ARMED != 0 and time >= entries[entry, at.NEWEST] + duration
-    if is_overdue:
-        _emit(group, slot, at.SILENT, entries[entry, at.SCORE], blob, tables)
-    if tables.rules[slot, at.RESOLVED] and (is_overdue or flags & at.AWAITS_RESOLVED != 0):
-        _emit(group, slot, at.ENDED, score, NONE, tables)
-    if not flags & at.ARMED:
-        _push_timer(max(entries[entry, at.NEWEST], time) + duration, entry, tables)
-    start = steps.groups[group, at.DATA_START]
-    length = steps.groups[group, at.DATA_STOP] - start
-    if blob == NONE or is_overdue or length > arena[blob]:  # the output still refers to an overdue blob
-        blob = _allocate(length, entry, tables)
-    for word in range(length):
-        arena[blob + BLOB_HEADER + word] = steps.data[start + word]
-    arena[blob + 1] = length
-    entries[entry, at.FLAGS], entries[entry, at.SCORE] = at.ARMED, score
-
-
-@kernel
-def _end_runs(steps, group, tables):  # type: ignore[no-untyped-def]
-    """End the open runs of a key that its event did not match. Return False if the output is full."""
-    entries, rules, groups = tables.entries, tables.rules, steps.groups
-    low, high, timestamp = (
-        groups[group, at.GROUP_KEY_LOW],
-        groups[group, at.GROUP_KEY_HIGH],
-        groups[group, at.TIMESTAMP],
-    )
+    The call is then repeated, so a run for which the event is late is marked as touched, and counts it only once.
+    """
+    entries, key, event = tables.entries, groups.columns[col.KEY, group], groups.owner[group]
+    low, high = groups.digests[key, 0], groups.digests[key, 1]
     bucket = low & (len(tables.runs) - 1)
     previous, entry = NONE, tables.runs[bucket] + 0
     while entry != NONE:
         slot, following = entries[entry, at.SLOT], entries[entry, at.NEXT_RUN]
         if (
-            entries[entry, at.KEY_LOW] != low
-            or entries[entry, at.KEY_HIGH] != high
-            or entries[entry, at.TOUCHED] == groups[group, at.EVENT]
-            or not _is_valid(slot, timestamp, rules)
+            _is_unmatched_run(groups, group, entry, tables)
+            and entries[entry, at.KEY_LOW] == low
+            and entries[entry, at.KEY_HIGH] == high
+            and _observes(groups.events, event, slot, tables.rules)
         ):
-            previous, entry = entry, following
-            continue
-        if entries[entry, at.FLAGS] & at.HAS_NOTIFIED and rules[slot, at.RESOLVED] and rules[slot, at.IS_LIVE]:
             if tables.counters[at.OUTPUTS] == len(tables.output):
                 return False
-            _emit(group, slot, at.ENDED, 0, NONE, tables)
-        entries[entry, at.FLAGS] = 0
-        if previous == NONE:
-            tables.runs[bucket] = following
+            if not _end_run(groups, group, entry, tables):
+                entries[entry, at.TOUCHED] = groups.sequence[event]
+            elif tables.rules[slot, at.COMPARED] & ~groups.events[col.PRESENT, event]:
+                tables.rules[slot, at.UNRELATED] += 1
+                tables.counters[at.ALL_UNRELATED] += 1
+                tables.counters[at.UNRELATED_SLOT] = slot
+        if entries[entry, at.FLAGS] & at.OPEN:
+            previous = entry
         else:
-            entries[previous, at.NEXT_RUN] = following
+            entries[entry, at.FLAGS] &= ~at.IS_LINKED
+            if previous == NONE:
+                tables.runs[bucket] = following
+            else:
+                entries[previous, at.NEXT_RUN] = following
         entry = following
     return True
 
 
 @inlined
-def _is_valid(slot, timestamp, rules):  # type: ignore[no-untyped-def]
+def _observes(events, event, slot, rules):  # type: ignore[no-untyped-def]
+    """Return whether any event of a key can end a subscription's run, and this one was matched against it."""
+    if rules[slot, at.HAS_UNTIL] or events[col.LOGGED, event] < rules[slot, at.SINCE]:
+        return False
+    shards, timestamp = events[col.SHARDS, event], events[col.TIMESTAMP, event]
+    if shards > 1 and np.uint64(rules[slot, at.ID_HASH]) % np.uint64(shards) != np.uint64(events[col.SHARD, event]):
+        return False
     if timestamp == NEVER:  # an event without a time is outside every bound
         return rules[slot, at.NOT_BEFORE] == NEVER and rules[slot, at.NOT_AFTER] == -NEVER
     return rules[slot, at.NOT_BEFORE] <= timestamp <= rules[slot, at.NOT_AFTER]
 
 
-@inlined
-def _link_run(entry, tables):  # type: ignore[no-untyped-def]
-    bucket = tables.entries[entry, at.KEY_LOW] & (len(tables.runs) - 1)
-    tables.entries[entry, at.NEXT_RUN], tables.runs[bucket] = tables.runs[bucket], entry
+@kernel
+def _has_changed(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+    """Compare a match with the reference. Both begin with a digest and a double."""
+    rules, slot, start = tables.rules, tables.entries[entry, at.SLOT], groups.data_offsets[group]
+    if not is_blob_empty(entry, tables):
+        stored = 8 * (tables.entries[entry, at.BLOB] + BLOB_HEADER + 1)
+        if not rules[slot, at.AMOUNT]:
+            return read_word(groups.data, start) != read_word(tables.arena_bytes, stored)
+        new, old = _to_double(read_word(groups.data, start + 8)), _to_double(read_word(tables.arena_bytes, stored + 8))
+        if not (new > old and rules[slot, at.DIRECTION] < 0) and not (new < old and rules[slot, at.DIRECTION] > 0):
+            least = _to_double(rules[slot, at.AMOUNT]) * (abs(old) / 100 if rules[slot, at.IS_PERCENTAGE] else 1.0)
+            return new != old and abs(new - old) + _ROUNDING * max(abs(new), abs(old)) >= least * (1 - _ROUNDING)
+    store_text(groups.data, groups.data_offsets, group, False, entry, tables)
+    return False
 
 
 @inlined
-def _allocate(capacity, entry, tables):  # type: ignore[no-untyped-def]
-    blob = tables.entries[entry, at.BLOB] = tables.counters[at.WORDS]
-    tables.counters[at.WORDS] += BLOB_HEADER + capacity
-    tables.arena[blob], tables.arena[blob + 1] = capacity, 0
-    return blob
-
-
-@inlined
-def _empty_blob(entry, tables):  # type: ignore[no-untyped-def]
-    if tables.entries[entry, at.BLOB] != NONE:
-        tables.arena[tables.entries[entry, at.BLOB] + 1] = 0
-
-
-@inlined
-def _emit(group, slot, status, score, blob, tables):  # type: ignore[no-untyped-def]
-    output, row = tables.output, tables.counters[at.OUTPUTS]
-    output[row, at.OUT_GROUP], output[row, at.OUT_SLOT], output[row, at.OUT_STATUS] = group, slot, status
-    output[row, at.OUT_SCORE], output[row, at.OUT_BLOB] = score, blob
-    tables.counters[at.OUTPUTS] += 1
-    tables.rules[slot, at.ALERTS] += 1
-
-
-@inlined
-def _precedes(deadline, entry, timers, place):  # type: ignore[no-untyped-def]
-    return deadline < timers[place, 0] or (deadline == timers[place, 0] and entry < timers[place, 1])
+def _to_double(bits):  # type: ignore[no-untyped-def]
+    return np.int64(bits).view(np.float64)
 
 
 @kernel
-def _push_timer(deadline, entry, tables):  # type: ignore[no-untyped-def]
-    timers, place = tables.timers, tables.counters[at.TIMERS]
-    tables.counters[at.TIMERS] += 1
-    while place and _precedes(deadline, entry, timers, (place - 1) // 2):
-        parent = (place - 1) // 2
-        timers[place, 0], timers[place, 1] = timers[parent, 0], timers[parent, 1]
-        place = parent
-    timers[place, 0], timers[place, 1] = deadline, entry
+def _break_silence(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
+    """Report a silence that ends with this match, and remember the match for the next one."""
+    entries, time = tables.entries, groups.events[col.TIME, groups.owner[group]]
+    slot, flags = entries[entry, at.SLOT], entries[entry, at.FLAGS]
+    deadline = time + tables.rules[slot, at.SILENCE]
+    if flags & at.IS_SILENT and deadline <= tables.counters[at.CLOCK] and has_current_rules(tables):
+        _count_late(tables.counters[at.CLOCK], slot, tables)
+        if is_blob_empty(entry, tables):  # release 0.2.0 dropped the key of a silence
+            store_text(groups.data, groups.data_offsets, group, False, entry, tables)
+        return
+    is_overdue = flags & at.ARMED != 0 and time >= deadline_of(entry, tables)
+    if is_overdue:
+        entries[entry, at.DEADLINE] = deadline_of(entry, tables)
+        _report_silence(group, entry, tables)
+    if entries[entry, at.FLAGS] & at.AWAITS_RESOLVED:
+        emit(group, entry, at.ENDED, score, NONE, tables)
+    store_text(groups.data, groups.data_offsets, group, is_overdue, entry, tables)
+    entries[entry, at.SCORE] = score
+    _arm(deadline, entry, tables)
 
 
 @kernel
-def _replace_first_timer(deadline, entry, tables):  # type: ignore[no-untyped-def]
-    timers, count = tables.timers, tables.counters[at.TIMERS]
-    place, child = 0, 1
-    while child < count:
-        if child + 1 < count and _precedes(timers[child + 1, 0], timers[child + 1, 1], timers, child):
-            child += 1
-        if _precedes(deadline, entry, timers, child):
-            break
-        timers[place, 0], timers[place, 1] = timers[child, 0], timers[child, 1]
-        place, child = child, 2 * child + 1
-    timers[place, 0], timers[place, 1] = deadline, entry
+def _expect(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+    """Start the wait for a key, unless it is expected or silent already."""
+    entries = tables.entries
+    if not entries[entry, at.FLAGS] & (at.IS_EXPECTED | at.IS_SILENT):
+        if not entries[entry, at.FLAGS] & at.ARMED:
+            store_text(groups.data, groups.data_offsets, group, False, entry, tables)
+            entries[entry, at.SCORE] = 0
+        duration = tables.rules[entries[entry, at.SLOT], at.SILENCE]
+        _arm(groups.events[col.TIME, groups.owner[group]] + duration, entry, tables)
+    entries[entry, at.FLAGS] |= at.IS_EXPECTED
+    entries[entry, at.TOUCHED] = groups.sequence[groups.owner[group]]
+
+
+@inlined
+def _arm(deadline, entry, tables):  # type: ignore[no-untyped-def]
+    entries = tables.entries
+    entries[entry, at.DEADLINE] = max(entries[entry, at.DEADLINE], deadline)
+    if not entries[entry, at.FLAGS] & at.ARMED:
+        push_timer(deadline_of(entry, tables), entry, tables)
+    entries[entry, at.FLAGS] = entries[entry, at.FLAGS] & at.IS_EXPECTED | at.ARMED
+
+
+@kernel
+def _report_silence(group, entry, tables):  # type: ignore[no-untyped-def]
+    entries = tables.entries
+    _begin_incident(entries[entry, at.DEADLINE], np.int64(0), entry, tables)
+    emit(group, entry, at.SILENT, entries[entry, at.SCORE], entries[entry, at.BLOB], tables)
+    tables.output[tables.counters[at.OUTPUTS] - 1, at.OUT_DEADLINE] = entries[entry, at.DEADLINE]
+    is_reported = tables.rules[entries[entry, at.SLOT], at.RESOLVED] != 0
+    entries[entry, at.FLAGS] |= at.IS_SILENT | at.AWAITS_RESOLVED if is_reported else at.IS_SILENT

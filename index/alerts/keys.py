@@ -1,87 +1,167 @@
-"""Reads alert keys from a block of events."""
+"""Reads alert keys from a block of events, as canonical JSON such as ``{"host":["a"]}``. Equal keys have equal text."""
 
 from __future__ import annotations
 
 import math
-from hashlib import blake2b
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 import msgspec
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.columns.terms import bytes_value
+from tocsin.index.alerts.batch import empty_rows
+from tocsin.index.alerts.blake2 import digest_rows
+from tocsin.index.alerts.definitions import attribute_mask
+from tocsin.index.alerts.value_texts import ABSENT, MAX_DIGITS, SEVERAL, combine_masks, find_values, write_texts
+from tocsin.index.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.columns.joined_rows import Column, Lookup, join
+from tocsin.index.columns.slices import starts_of
+from tocsin.index.columns.terms import bytes_value, value_bytes
 from tocsin.index.events.event_block import EventBlock
+from tocsin.schemas.alerts import MAX_KEY_BYTES
+from tocsin.schemas.values import Value
+
+KEPT_VALUES, KEPT_CHARACTERS = 4, 60
+"""A shortened key has this many values of each attribute, and this much of each string."""
 
 _encode = msgspec.json.Encoder().encode
 
 
-class BlockKeys:
-    """The keys of a block's events, as canonical JSON such as ``{"host":["a"]}``. Equal keys have equal bytes.
+class Values(NamedTuple):
+    """The distinct sets of values that an attribute has in some events.
 
     Attributes
     ----------
-    size
-        The bytes returned so far.
+    name
+        The attribute.
+    codes
+        Each event's set. The sets of one value come first.
+    terms, singles
+        The term and the JSON of each set of one value.
+    others
+        The sorted JSON values of each other set, which includes the empty one if an event lacks the attribute.
+    is_present
+        Whether each event has the attribute.
     """
 
-    def __init__(self, block: EventBlock) -> None:
-        self.size = 0
-        self._block = block
-        self._attributes: dict[str, _Attribute] = {}
+    name: str
+    codes: Int64s
+    terms: Int64s
+    singles: ByteRows
+    others: list[list[bytes]]
+    is_present: npt.NDArray[np.bool_]
 
-    def key(self, per: tuple[str, ...], event: int) -> bytes:
-        """Return an event's key. An absent attribute has an empty list."""
-        known = self._block.attribute_place
-        fields = [self._attribute(name).field(event) if name in known else b"%b:[]" % _encode(name) for name in per]
-        key = b"{%b}" % b",".join(fields)
-        self.size += len(key)
-        return key
-
-    def digests(self, name: str, event: int) -> bytes:
-        """Return an 8-byte digest of each of an event's values of an attribute."""
-        texts = self._attribute(name).texts(event) if name in self._block.attribute_place else ()
-        digests = b"".join([blake2b(text, digest_size=8).digest() for text in texts])
-        self.size += len(digests)
-        return digests
-
-    def has(self, per: tuple[str, ...]) -> bool:
-        """Return whether the block has each of these attributes, which costs nothing per event."""
-        return all(name in self._block.attribute_place for name in per)
-
-    def complete(self, per: tuple[str, ...]) -> npt.NDArray[np.bool_]:
-        """Return whether each event has all of these attributes."""
-        present = np.ones(self._block.size, np.bool_)
-        for name in per:
-            present &= self._attribute(name).present
-        return present
-
-    def _attribute(self, name: str) -> _Attribute:
-        if name not in self._attributes:
-            self._attributes[name] = _Attribute(self._block, name)
-        return self._attributes[name]
+    @property
+    def texts(self) -> ByteRows:
+        """Each set's values, separated by commas."""
+        if not self.others:
+            return self.singles
+        return ByteRows.concatenate([self.singles, ByteRows.of([b",".join(values) for values in self.others])])
 
 
-class _Attribute:
-    """The values of one attribute. Each distinct value is encoded once, and only if an event needs it."""
+def read_values(block: EventBlock, name: str, rows: Int64s) -> Values:
+    """Read an attribute of the events at ``rows``."""
+    arrays, attribute = block.arrays, block.attribute_place.get(name, -1)
+    codes, terms = np.empty((2, len(rows)), np.int64)
+    code_of_term = np.full(len(block.term_attribute), ABSENT, np.int64)
+    terms = terms[: find_values(arrays, attribute, rows, code_of_term, codes, terms)]
+    is_present = codes != ABSENT
+    others: dict[tuple[bytes, ...], int] = {}
+    for place in np.flatnonzero(codes == SEVERAL).tolist():
+        own = block.term[block.offsets[rows[place]] : block.offsets[rows[place] + 1]]
+        texts = _sorted_texts(block.keys.pick(own[block.term_attribute[own] == attribute].tolist()))
+        codes[place] = len(terms) + others.setdefault(texts, len(others))
+    if not is_present.all():
+        codes[~is_present] = len(terms) + others.setdefault((), len(others))
+    return Values(name, codes, terms, _term_texts(block, terms), list(map(list, others)), is_present)
 
-    def __init__(self, block: EventBlock, name: str) -> None:
-        entries = np.flatnonzero(block.term_attribute[block.term] == block.attribute_place[name])
-        starts = np.searchsorted(entries, block.offsets)
-        self.present = np.diff(starts) > 0
-        self._keys, self._name = block.keys, _encode(name)
-        self._starts: list[int] = starts.tolist()
-        self._terms: list[int] = block.term[entries].tolist()
-        self._fields: dict[tuple[int, ...], bytes] = {}
 
-    def field(self, event: int) -> bytes:
-        terms = tuple(self._terms[self._starts[event] : self._starts[event + 1]])
-        if (field := self._fields.get(terms)) is None:
-            field = self._fields[terms] = b"%b:[%b]" % (self._name, b",".join(self.texts(event)))
-        return field
+def join_keys(attributes: Sequence[Values], count: int) -> Lookup:
+    """Return the keys of ``count`` events, given each attribute of a policy's ``per``."""
+    if not attributes:
+        return Lookup(ByteRows.of([b"{}"]), np.zeros(count, np.int64))
+    codes, examples = attributes[0].codes, None
+    for values in attributes[1:]:
+        combined = codes * (len(values.singles) + len(values.others)) + values.codes
+        _, examples, codes = np.unique(combined, return_index=True, return_inverse=True)
+    columns: list[Column] = []
+    for values in attributes:
+        columns.append(b"%b%b:[" % (b"]," if columns else b"{", _encode(values.name)))
+        columns.append(values.texts if examples is None else Lookup(values.texts, values.codes[examples]))
+    return Lookup(join(*columns, b"]}"), codes)
 
-    def texts(self, event: int) -> list[bytes]:
-        terms = self._terms[self._starts[event] : self._starts[event + 1]]
-        return sorted({_json_text(key) for key in self._keys.pick(terms)})
+
+def format_key(key: Mapping[str, Iterable[Value]]) -> bytes:
+    """Return the text that `join_keys` gives for these values."""
+    lists = ((name, b",".join(_sorted_texts(map(value_bytes, values)))) for name, values in key.items())
+    return b"{%b}" % b",".join(b"%b:[%b]" % (_encode(name), values) for name, values in lists)
+
+
+def distinct_data(values: Values) -> ByteRows:
+    """Return the digests of each set's values."""
+    others = ByteRows.of([text for texts in values.others for text in texts])
+    digests = digest_rows(ByteRows.concatenate([values.singles, others]), 1)
+    counts = np.concatenate([np.ones(len(values.singles), np.int64), [*map(len, values.others)]]).astype(np.int64)
+    return ByteRows(digests.astype("<i8").view(np.uint8).ravel(), 8 * starts_of(counts, len(counts)))
+
+
+def changed_data(block: EventBlock, values: Values) -> tuple[ByteRows, npt.NDArray[np.bool_]]:
+    """Return each set's digest, number and bounded JSON, and whether it is one finite number."""
+    texts = join_keys([values], len(values.codes)).table
+    heads = np.empty(len(texts), [("digest", "<i8"), ("number", "<f8")])
+    heads["digest"], heads["number"] = digest_rows(texts, 1)[:, 0], math.nan
+    heads["number"][: len(values.terms)] = block.numbers.double[values.terms]
+    return join(fixed_rows(heads), bounded_keys(texts, shorten_keys(texts))), np.isfinite(heads["number"])
+
+
+def present_masks(block: EventBlock) -> Int64s:
+    """Return the `attribute_mask` of each event's attributes."""
+    combined = np.empty(block.size, np.int64)
+    combine_masks(block.arrays, np.array([attribute_mask((name,)) for name in block.attributes], np.int64), combined)
+    return combined
+
+
+def shorten_keys(keys: ByteRows) -> ByteRows:
+    """Return the shortened form of each key that is too long to be stored, and an empty row for the others."""
+    long = np.flatnonzero(np.diff(keys.offsets) > MAX_KEY_BYTES)
+    if not len(long):
+        return empty_rows(len(keys))
+    return join(scatter_rows(ByteRows.of([_shorten(key) for key in keys.pick(long.tolist())]), long, len(keys)))
+
+
+def bounded_keys(keys: ByteRows, short_keys: ByteRows) -> ByteRows:
+    """Return each key in the form in which it is stored."""
+    if not len(short_keys.data):
+        return keys
+    return join(Lookup(keys, np.where(np.diff(short_keys.offsets) > 0, -1, np.arange(len(keys)))), short_keys)
+
+
+def fixed_rows(records: npt.NDArray[Any]) -> ByteRows:
+    """Return a structured array as a column."""
+    return ByteRows(records.view(np.uint8), np.arange(len(records) + 1) * records.itemsize)
+
+
+def scatter_rows(texts: ByteRows, places: Int64s, count: int) -> Lookup:
+    """Return a column of ``count`` rows that has the texts at the given places, and is empty elsewhere."""
+    codes = np.full(count, -1, np.int32)
+    codes[places] = np.arange(len(texts))
+    return Lookup(texts, codes)
+
+
+def _term_texts(block: EventBlock, terms: Int64s) -> ByteRows:
+    text = np.empty(len(block.arrays.keys) + MAX_DIGITS * len(terms), np.uint8)
+    offsets = np.empty(len(terms) + 1, np.int64)
+    write_texts(block.arrays, terms, text, offsets)
+    texts, left = ByteRows(text[: offsets[-1]], offsets), np.flatnonzero(offsets[1:] == offsets[:-1])
+    if not len(left):
+        return texts
+    others = ByteRows.of(list(map(_json_text, block.keys.pick(terms[left].tolist()))))
+    return join(texts, scatter_rows(others, left, len(terms)))
+
+
+def _sorted_texts(keys: Iterable[bytes]) -> tuple[bytes, ...]:
+    return tuple(sorted(set(map(_json_text, keys))))
 
 
 def _json_text(key: bytes) -> bytes:
@@ -90,3 +170,11 @@ def _json_text(key: bytes) -> bytes:
     if isinstance(value, float) and not math.isfinite(value):
         return b"null" + b" " * ((value > 0) + 2 * (value < 0))
     return _encode(value)
+
+
+def _shorten(key: bytes) -> bytes:
+    def cut(value: object) -> object:
+        return f"{value[:KEPT_CHARACTERS]}…" if isinstance(value, str) and len(value) > KEPT_CHARACTERS else value
+
+    fields = msgspec.json.decode(key).items()
+    return _encode({name: [*map(cut, own[:KEPT_VALUES])] + ["…"] * (len(own) > KEPT_VALUES) for name, own in fields})

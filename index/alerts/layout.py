@@ -6,12 +6,16 @@
     entries    int64 [capacity, ENTRY_COLUMNS]  the state of one (subscription, key) pair
     arena      int64 [words]                    blobs: capacity, length, then the data, all in words
     buckets    int32 [2**k]                     the first entry of a chain through NEXT, by subscription and key
-    runs       int32 [2**k]                     the first open run of a chain through NEXT_RUN, by key alone
-    timers     int64 [capacity, 2]              a binary heap of (deadline, entry), with one item per ARMED entry
+    runs       int32 [2**k]                     the first entry of a chain through NEXT_RUN, by key alone
+    timers     int64 [capacity, 2]              a binary heap of (deadline, entry)
 
-A key is stored as its 128-bit BLAKE2b digest, so an entry's size does not depend on it. The blob of a ``count`` policy
-is its window, as (value digest, time) pairs. That of a ``silence`` policy describes the last match. Entries and blobs
-are only appended; `tocsin.index.alerts.compaction` removes them.
+A chain of ``runs`` has every open run, and closed ones until a search passes them. The heap has one item for each
+`ARMED` entry whose subscription is not paused.
+
+An entry holds its key as a 128-bit BLAKE2b digest. The blob of a ``count`` policy is its window, as (value digest,
+time) pairs in order of time. Other blobs are a *text*, which is a number of bytes followed by these bytes: the key of
+a run, the last match of a ``silence`` policy, or the reference of a ``changed`` policy. Entries and blobs are only
+appended; `tocsin.index.alerts.compaction` removes them.
 """
 
 from __future__ import annotations
@@ -25,78 +29,83 @@ from tocsin.index.jit.kernel import bundle
 
 Int64s = npt.NDArray[np.int64]
 
+FORMAT = 2
+"""The version of this layout. Release 0.2.0 wrote format 1, which `tocsin.index.alerts.upgrade` converts."""
+
+FIRST_RULES, CURRENT_RULES = 1, 2
+"""The versions of the rules. The first, of release 0.2.0, is needed to replay its log with the same results."""
+
 NONE = -1
-"""The end of a chain, or no blob."""
+"""The end of a chain, or no blob, entry or slot."""
 
 NEVER = -(2**62)
 """A time before all others. Adding any duration to it gives such a time too."""
 
-RULE_COLUMNS = 16
-IS_LIVE, COOLDOWN, COUNT, WITHIN, ON_CHANGE, FOR, SILENCE, RESOLVED = range(8)
-LIFETIME, NOT_BEFORE, NOT_AFTER, KEYS, ALERTS, SUPPRESSED, EVICTED, IS_DISTINCT = range(8, RULE_COLUMNS)
+NOWHERE = 2**62
+"""A place after the end of any log."""
 
-ENTRY_COLUMNS = 12
-KEY_LOW, KEY_HIGH, SLOT, NEXT, NEXT_RUN, FLAGS, NEWEST, EXPIRES, NOTIFIED, STARTED, TOUCHED, BLOB = range(ENTRY_COLUMNS)
-"""``TOUCHED`` is the sequence number of the last matching event."""
+RULE_COLUMNS = 28
+KIND, SINCE, LIFETIME, SUPPRESSED, REPEAT, FOR, COOLDOWN, HAS_UNTIL = range(8)
+COUNT, WITHIN, SILENCE, RESOLVED, DIRECTION, AMOUNT, IS_PERCENTAGE, NOT_BEFORE, NOT_AFTER, COMPARED = range(8, 18)
+IS_LIVE, IS_PAUSED, IS_STARTING, IS_RESUMING, ID_HASH, KEYS, ALERTS, EVICTED, LATE, UNRELATED = range(18, RULE_COLUMNS)
+"""The columns that most matches read come first.
 
-SCORE = STARTED
-"""A ``silence`` policy has no runs, and keeps the score of its last match instead."""
+``SINCE`` is the place in the log from which events count, or `NOWHERE` for a paused or removed subscription. ``AMOUNT``
+has the bits of a double. ``IS_STARTING`` and ``IS_RESUMING`` mark deadlines that start with the next time given.
+"""
 
-OPEN, HAS_NOTIFIED, ARMED, AWAITS_RESOLVED = 1, 2, 4, 8
-"""The flags: a run is open; it has notified; a deadline is pending; the key is silent."""
+EACH_MATCH, COUNTS_MATCHES, COUNTS_VALUES, AWAITS_SILENCE, FOLLOWS_RUNS, COMPARES_VALUES = range(6)
+"""The kinds of policy. The last two ignore late events."""
+
+ENTRY_COLUMNS = 13
+KEY_LOW, KEY_HIGH, SLOT, NEXT, NEXT_RUN, FLAGS, NEWEST, EXPIRES, NOTIFIED, STARTED, TOUCHED, BLOB = range(12)
+INCIDENT = 12
+"""``TOUCHED`` is the sequence number of the last matching event. ``INCIDENT`` identifies a run or silence."""
+
+DEADLINE, SCORE = NOTIFIED, STARTED
+"""A ``silence`` policy uses these columns for its pending or missed deadline, and the score of its last match."""
+
+OPEN, HAS_NOTIFIED, ARMED, AWAITS_RESOLVED, IS_SILENT, IS_EXPECTED, IS_LINKED = (1 << bit for bit in range(7))
+"""The flags. A run is open, and has notified. A deadline is pending. The end of a silence is to be reported. The key is
+silent, or is listed in ``expect``. The entry is in a chain of ``runs``."""
+
+HELD = OPEN | AWAITS_RESOLVED | IS_EXPECTED
+"""The flags that keep an entry from expiring during its subscription's validity period."""
 
 ENTRY_BYTES = 128
 """What an entry counts towards the memory limit: its row, and its share of the hash tables and timers."""
 
 BLOB_HEADER = 2
 
-COUNTERS = 10
-ENTRIES, WORDS, TIMERS, EVENTS, CLOCK, NOW, FULL_BYTES, LIMIT_BYTES, NEXT_COMPACTION, OUTPUTS = range(COUNTERS)
+COUNTERS = 18
+ENTRIES, WORDS, TIMERS, EVENTS, CLOCK, NOW, FULL_BYTES, LIMIT_BYTES, NEXT_COMPACTION, OUTPUTS = range(10)
 """The used lengths of three arrays; the events so far; the clock and the time of processing; the size at which the
 state is compacted, and its limit; the clock at which it is compacted; and the used length of the output."""
 
-GROUP_COLUMNS = 7
-GROUP_KEY_LOW, GROUP_KEY_HIGH, EVENT, TIME, TIMESTAMP, DATA_START, DATA_STOP = range(GROUP_COLUMNS)
+RULES, GRACE, ALL_SUPPRESSED, ALL_LATE, LATE_SLOT, LATE_BEFORE, ALL_UNRELATED, UNRELATED_SLOT = range(10, COUNTERS)
+"""The version of the rules; the grace period; and totals, with the slot of the last case and the time that made it
+late."""
 
-OBSERVATION, UNKNOWN = -1, -2
-"""The slot of a step that is no match, and of a match whose subscription is not known."""
-
-OUTPUT_COLUMNS = 5
-OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB = range(OUTPUT_COLUMNS)
+OUTPUT_COLUMNS = 7
+OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_DEADLINE = range(OUTPUT_COLUMNS)
+"""``OUT_BLOB`` is the last match of a silence, or a reference. Only a silence has a deadline."""
 
 FIRING, SILENT, ENDED = range(3)
 
 
 @bundle
 class Tables(NamedTuple):
-    """The arrays of the state, and int64 [rows, OUTPUT_COLUMNS] ``output`` for the alerts of one kernel call."""
+    """The arrays of the state, and int64 [rows, OUTPUT_COLUMNS] ``output`` for the alerts of one kernel call.
+
+    ``arena_bytes`` is a view of ``arena``.
+    """
 
     rules: Int64s
     entries: Int64s
     arena: Int64s
+    arena_bytes: npt.NDArray[np.uint8]
     counters: Int64s
     buckets: npt.NDArray[np.int32]
     runs: npt.NDArray[np.int32]
     timers: Int64s
     output: Int64s
-
-
-@bundle
-class Steps(NamedTuple):
-    """The matches and observations of some events, in order. An event's observations follow its matches.
-
-    Attributes
-    ----------
-    slot, score, group
-        int64 [steps].
-    groups
-        int64 [groups, GROUP_COLUMNS]. ``EVENT`` is a sequence number, and ``TIMESTAMP`` is `NEVER` if there is none.
-    data
-        int64 [words], the groups' value digests, or their blobs for ``silence``.
-    """
-
-    slot: Int64s
-    score: Int64s
-    group: Int64s
-    groups: Int64s
-    data: Int64s

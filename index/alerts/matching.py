@@ -1,78 +1,183 @@
-"""Matches a block against the subscriptions that have policies, and describes its events for the alert state."""
+"""Matches a block against the subscriptions that have policies, and groups its matches by event and alert key."""
 
 from __future__ import annotations
 
 from collections import defaultdict
+from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.alerts.keys import BlockKeys
-from tocsin.index.alerts.messages import AlertEvent, MatchGroup
+from tocsin.index.alerts import columns as col
+from tocsin.index.alerts.keys import Values, changed_data, distinct_data, join_keys, present_masks, read_values
+from tocsin.index.alerts.policy_index import PolicyIndex
+from tocsin.index.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.columns.joined_rows import Lookup
 from tocsin.index.contract.engine import TooManyMatches
-from tocsin.index.events.event_block import NO_TIME, EventBlock
+from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.index.segments.key_shapes import KeyShape
 
-MAX_KEY_BYTES = 32_000_000
+MAX_BLOCK_KEY_BYTES = 32_000_000
 """A block with more bytes of keys than this counts as having too many matches."""
 
+FIELDS = 8
+ROW, ROLE, START, SIZE, KEY, DATA, IS_CITED, HAS_SILENCE = range(FIELDS)
+"""The columns of `PolicyMatches.groups`. ``IS_CITED`` is set if an alert of the group can show the event's body."""
 
-def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = None) -> dict[int, AlertEvent]:
-    """Match a block without top-k, and return the events that the alert state needs by row, ascending.
 
-    Every segment of the snapshot must hold subscriptions with policies.
+class PolicyMatches(NamedTuple):
+    """The matches of a block, in the groups of `tocsin.index.alerts.columns`.
+
+    Attributes
+    ----------
+    found
+        The matches of the filters.
+    groups
+        int64 [FIELDS, groups], by event and role. ``ROW`` is the event's in the block.
+    subscriptions, scores
+        The members. A group has ``SIZE`` of them from ``START`` on. A subscription is its segment times 2**32, plus its
+        ordinal.
+    keys, data
+        The texts that ``KEY`` and ``DATA`` refer to. ``DATA`` is negative for a group without any.
+    present
+        The `tocsin.index.alerts.definitions.attribute_mask` of each event, if any keys are observed.
+    absent
+        For each attribute that a policy reads and a matching event lacks, the row of such an event.
+    """
+
+    found: MergedMatches
+    groups: Int64s
+    subscriptions: Int64s
+    scores: Int64s
+    keys: ByteRows
+    data: ByteRows
+    present: Int64s | None
+    absent: dict[str, int]
+
+
+def match_policies(snapshot: Snapshot, block: EventBlock, most: int | None = None) -> PolicyMatches:
+    """Match a block without top-k. Every segment of the snapshot must hold subscriptions with policies.
 
     Raises
     ------
     TooManyMatches
         The block has more than one event, and more than ``most`` matches or observed keys.
     """
-    block = block.without_top()
-    found, keys = snapshot.match(block, most), BlockKeys(block)
-    is_bounded = most is not None and block.size > 1
-    shapes, shape_of_match = _shapes(snapshot, found)
-    groups: dict[int, list[MatchGroup]] = defaultdict(list)
-    observed: dict[int, list[bytes]] = defaultdict(list)
+    index, block = PolicyIndex.of(snapshot), block.without_top()
+    found, grouping = snapshot.match(block, most), _Grouping(index, block, most if block.size > 1 else None)
+    grouping.add_matches(found, col.MATCHED)
+    if index.until.segments:
+        grouping.add_matches(index.match_until(block, most), col.UNTIL)
+    for per, is_cited in index.observed.items():
+        if all(name in block.attribute_place for name in per):
+            grouping.observe(per, is_cited)
+    return grouping.finish(found)
 
-    order = np.lexsort((shape_of_match, found.event))
-    ordered, shape_of_match = found.take(order), shape_of_match[order]
-    ids, scores = snapshot.ids(ordered), ordered.score.tolist()
-    starts = np.flatnonzero(np.diff(ordered.event, prepend=-1) | np.diff(shape_of_match, prepend=-1))
-    bounds = [*starts.tolist(), len(ids)]
-    complete = {shape.per: keys.complete(shape.per) for shape in shapes if shape.on_change and keys.has(shape.per)}
-    for number, (row, code) in enumerate(
-        zip(ordered.event[starts].tolist(), shape_of_match[starts].tolist(), strict=True)
-    ):
-        (per, distinct, _, _, on_change, *_), start, stop = shapes[code], bounds[number], bounds[number + 1]
-        values = keys.digests(distinct, row) if distinct else b""
-        if (values or not distinct) and (not on_change or (per in complete and complete[per][row])):
-            groups[row].append(MatchGroup(keys.key(per, row), ids[start:stop], scores[start:stop], values))
-        if is_bounded and keys.size > MAX_KEY_BYTES:
+
+class _Grouping:
+    """Collects the groups of a block by ``per``, so that each key is written once."""
+
+    def __init__(self, index: PolicyIndex, block: EventBlock, most: int | None) -> None:
+        self._index, self._block, self._most = index, block, most
+        self._groups: dict[tuple[str, ...], list[tuple[Int64s, KeyShape | None]]] = defaultdict(list)
+        self._subscriptions, self._scores = [np.zeros(0, np.int64)], [np.zeros(0, np.int64)]
+        self._keys, self._data = _Texts(), _Texts()
+        self._absent: dict[str, int] = {}
+        self._observed = 0
+
+    def add_matches(self, found: MergedMatches, role: int) -> None:
+        if not len(found.event):
+            return
+        count = len(self._index.shapes)
+        owners = found.event if count == 1 else found.event.astype(np.int64) * count + self._index.shapes_of(found)
+        if count > 1:
+            order = np.argsort(owners, kind="stable")
+            found, owners = found.take(order), owners[order]
+        bounds = np.flatnonzero(np.concatenate([[True], owners[1:] != owners[:-1], [True]]))
+        rows, codes = np.divmod(owners[bounds[:-1]], count)
+        groups = _new_groups(rows, role)
+        groups[START], groups[SIZE] = bounds[:-1] + sum(map(len, self._scores)), np.diff(bounds)
+        self._subscriptions.append(found.segment.astype(np.int64) << 32 | found.subscription)
+        self._scores.append(found.score if role == col.MATCHED else np.zeros_like(found.score))
+        for code in np.flatnonzero(np.bincount(codes)).tolist():
+            own, shape = groups.compress(codes == code, axis=1), self._index.shapes[code]
+            own[IS_CITED] = shape.resolved or (role == col.MATCHED and not shape.has_silence)
+            own[HAS_SILENCE] = shape.has_silence
+            self._groups[shape.per].append((self._with_data(own, shape), shape))
+
+    def observe(self, per: tuple[str, ...], is_cited: bool) -> None:
+        self._observed += self._block.size
+        if self._most is not None and self._observed > self._most:
             raise TooManyMatches
+        groups = _new_groups(np.arange(self._block.size), col.OBSERVED)
+        groups[SIZE], groups[IS_CITED] = 1, is_cited
+        self._groups[per].append((groups, None))
 
-    if most is not None and is_bounded and sum(int(rows.sum()) for rows in complete.values()) > most:
-        raise TooManyMatches
-    for per, rows in complete.items():
-        for row in np.flatnonzero(rows).tolist():
-            observed[row].append(keys.key(per, row))
-            if is_bounded and keys.size > MAX_KEY_BYTES:
-                raise TooManyMatches
+    def finish(self, found: MergedMatches) -> PolicyMatches:
+        parts = [self._with_keys(per, own) for per, own in self._groups.items()]
+        groups = np.concatenate([np.zeros((FIELDS, 0), np.int64), *parts], axis=1)
+        if sum(map(len, self._groups.values())) > 1:
+            groups = groups.take(np.argsort(groups[ROW] * col.IGNORED + groups[ROLE], kind="stable"), axis=1)
+        members = np.concatenate(self._subscriptions), np.concatenate(self._scores)
+        present = present_masks(self._block) if self._observed else None
+        return PolicyMatches(found, groups, *members, self._keys.table(), self._data.table(), present, self._absent)
 
-    times = block.time.tolist()
-    return {
-        row: AlertEvent(times[row], None if times[row] == NO_TIME else times[row], groups[row], observed[row])
-        for row in sorted(groups.keys() | observed.keys())
-    }
+    def _with_data(self, groups: Int64s, shape: KeyShape) -> Int64s:
+        """Add what ``distinct`` or ``changed`` reads, and drop the groups of events that the option ignores."""
+        if not (name := shape.distinct or shape.changed):
+            return groups
+        values = self._read(name, groups)
+        is_kept = values.is_present
+        if shape.distinct:
+            data = distinct_data(values)
+        else:
+            data, is_number = changed_data(self._block, values)
+            is_kept = is_number[values.codes] if shape.has_by else is_kept
+        groups[DATA] = self._data.add(Lookup(data, values.codes))
+        return groups.compress(is_kept, axis=1)
+
+    def _with_keys(self, per: tuple[str, ...], parts: list[tuple[Int64s, KeyShape | None]]) -> Int64s:
+        """Add the keys, and drop the groups of events that ``on_change`` ignores."""
+        groups = np.concatenate([own for own, _ in parts], axis=1)
+        attributes = [self._read(name, groups) for name in per]
+        groups[KEY] = self._keys.add(join_keys(attributes, groups.shape[1]))
+        if self._most is not None and self._keys.size + self._data.size > MAX_BLOCK_KEY_BYTES:
+            raise TooManyMatches
+        is_complete = np.logical_and.reduce([values.is_present for values in attributes])
+        if is_complete.all():
+            return groups
+        takes_any = [shape is not None and not shape.on_change for _, shape in parts]
+        return groups.compress(is_complete | np.repeat(takes_any, [own.shape[1] for own, _ in parts]), axis=1)
+
+    def _read(self, name: str, groups: Int64s) -> Values:
+        values = read_values(self._block, name, groups[ROW])
+        if values.others and len(lacking := groups[ROW, ~values.is_present & (groups[ROLE] == col.MATCHED)]):
+            self._absent[name] = int(lacking[0])
+        return values
 
 
-def _shapes(snapshot: Snapshot, found: MergedMatches) -> tuple[list[KeyShape], npt.NDArray[np.int32]]:
-    """Return the distinct shapes of a snapshot, and the index of each match's shape among them."""
-    numbers: dict[KeyShape, int] = {}
-    shape_of_match = np.zeros(len(found.event), np.int32)
-    for place, live in enumerate(snapshot.segments):
-        shapes, codes = live.segment.rows.key_shapes
-        renumbered = np.array([numbers.setdefault(shape, len(numbers)) for shape in shapes], np.int32)
-        own = np.flatnonzero(found.segment == place)
-        shape_of_match[own] = renumbered[codes[found.subscription[own]]]
-    return list(numbers), shape_of_match
+class _Texts:
+    """Several dictionaries of texts as one."""
+
+    def __init__(self) -> None:
+        self.size = 0
+        self._tables: list[ByteRows] = []
+        self._count = 0
+
+    def add(self, column: Lookup) -> npt.NDArray[np.integer]:
+        """Append a column's dictionary, and return its codes in the whole."""
+        first = self._count
+        self._tables.append(column.table)
+        self._count += len(column.table)
+        self.size += len(column.table.data)
+        return column.codes + first
+
+    def table(self) -> ByteRows:
+        return self._tables[0] if len(self._tables) == 1 else ByteRows.concatenate(self._tables)
+
+
+def _new_groups(rows: npt.NDArray[np.integer], role: int) -> Int64s:
+    groups = np.zeros((FIELDS, len(rows)), np.int64)
+    groups[ROW], groups[ROLE], groups[DATA] = rows, role, -1
+    return groups

@@ -3,27 +3,49 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import lru_cache
-from typing import Any, Self
+from itertools import repeat
+from typing import Any, NamedTuple, Self, cast
 
 import msgspec
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
+from tocsin.index.alerts.batch import AlertBatch
+from tocsin.index.alerts.builder import Group, batch_of
 from tocsin.index.alerts.compaction import SPARE_WORDS, allocate, compact, used_bytes
-from tocsin.index.alerts.kernels import apply_steps, fire_timers, link_entries
-from tocsin.index.alerts.messages import AlertEvent, Definition, Firing
-from tocsin.index.alerts.steps import FlatEvents, decode_last_match, flatten
-from tocsin.index.reference.alert_oracle import RETENTION
-from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES, decode_policy
-from tocsin.schemas.records import AlertStatus
+from tocsin.index.alerts.definitions import DEFINED_COLUMNS, Definition, compile_policy, defined_row, keeps_state
+from tocsin.index.alerts.edits import affects_entries, expected_keys, postpone_deadlines, revise_entries
+from tocsin.index.alerts.firings import Firings, OpenIncident, Output, list_incidents
+from tocsin.index.alerts.kernels import apply_steps, fire_timers
+from tocsin.index.alerts.keys import bounded_keys
+from tocsin.index.alerts.last_match import NO_PARTITION, encode_last_match, events_of
+from tocsin.index.alerts.steps import Groups, unpack_steps
+from tocsin.index.alerts.storage import link_entries
+from tocsin.index.alerts.upgrade import upgrade_arrays
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.reference.alert_oracle import DEFAULT_GRACE
+from tocsin.index.segments.shards import id_hashes
+from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
+from tocsin.schemas.errors import TocsinError
 
-_STATUSES: dict[int, AlertStatus] = {at.FIRING: "firing", at.SILENT: "silent", at.ENDED: "resolved"}
-_POLICY_COLUMNS = [at.COOLDOWN, at.COUNT, at.WITHIN, at.IS_DISTINCT, at.ON_CHANGE, at.FOR, at.SILENCE, at.RESOLVED]
-_DEFINED_COLUMNS = [*_POLICY_COLUMNS, at.LIFETIME, at.NOT_BEFORE, at.NOT_AFTER, at.IS_LIVE]
-_STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED]
+_STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED, at.LATE, at.UNRELATED]
+_NO_ORIGIN = "", NO_PARTITION, -1, None
 _definitions_decoder = msgspec.msgpack.Decoder(tuple[list[Definition | None], list[int], list[int]])
+
+
+class Totals(NamedTuple):
+    """The suppressed matches, evicted entries, late events, and runs that an unrelated event ended.
+
+    Only differences are meaningful. ``late_before`` is the time that made the last late event late.
+    """
+
+    suppressed: int
+    evicted: int
+    late: int
+    unrelated: int
+    late_before: int
 
 
 class AlertState:
@@ -31,22 +53,18 @@ class AlertState:
 
     The results depend only on the sequence of calls. They do not depend on how events are divided among calls of
     `process`, nor on a round trip through `to_arrays`. Each subscription has a *slot*, which is its row in the rules.
-
-    Attributes
-    ----------
-    evicted, suppressed
-        The entries that this object has evicted, and the matches that it has kept from notifying.
     """
 
-    def __init__(self, memory_bytes: int = DEFAULT_MEMORY_BYTES) -> None:
-        self.evicted = self.suppressed = 0
+    def __init__(self, memory_bytes: int = DEFAULT_MEMORY_BYTES, grace: int = DEFAULT_GRACE) -> None:
         self._slots: dict[bytes, int] = {}
         self._definitions: list[Definition | None] = []
         self._free: list[int] = []
         self._removed: list[int] = []  # slots that entries may still refer to
+        self._has_unstarted = False
+        self._evicted = 0
         counters = np.zeros(at.COUNTERS, np.int64)
         counters[[at.CLOCK, at.NOW, at.NEXT_COMPACTION]] = at.NEVER
-        counters[at.LIMIT_BYTES] = memory_bytes
+        counters[[at.LIMIT_BYTES, at.RULES, at.GRACE]] = memory_bytes, at.CURRENT_RULES, grace
         self._tables = allocate(np.zeros((0, at.RULE_COLUMNS), np.int64), counters)
 
     def __len__(self) -> int:
@@ -71,6 +89,16 @@ class AlertState:
         return int(self._tables.counters[at.LIMIT_BYTES])
 
     @property
+    def grace(self) -> int:
+        """The time by which an event may be out of order."""
+        return int(self._tables.counters[at.GRACE])
+
+    @property
+    def clock(self) -> int:
+        """The latest time given to `advance`."""
+        return int(self._tables.counters[at.CLOCK])
+
+    @property
     def keys(self) -> int:
         """The number of entries, including those that the next compaction removes."""
         return int(self._tables.counters[at.ENTRIES])
@@ -80,27 +108,67 @@ class AlertState:
         """A time before which `advance` reports nothing, or None if no deadline is pending."""
         return int(self._tables.timers[0, 0]) if self._tables.counters[at.TIMERS] else None
 
+    @property
+    def totals(self) -> Totals:
+        """What the policies have ignored."""
+        counted = self._tables.counters[[at.ALL_SUPPRESSED, at.ALL_LATE, at.ALL_UNRELATED, at.LATE_BEFORE]].tolist()
+        return Totals(counted[0], self._evicted, *counted[1:])
+
+    def last_ignoring(self) -> tuple[Definition | None, Definition | None]:
+        """Return the subscriptions of the last late event and of the last run that an unrelated event ended."""
+        late, unrelated = self._tables.counters[[at.LATE_SLOT, at.UNRELATED_SLOT]]
+        return self._definitions[late], self._definitions[unrelated]
+
     def all_statistics(self) -> tuple[list[Definition | None], at.Int64s]:
-        """Return a copy of each slot's subscription, and a row with its keys, alerts, suppressions and evictions."""
+        """Return a copy of each slot's subscription, and a row with the numbers of a ``tocsin.AlertCount``."""
         return list(self._definitions), self._tables.rules[: len(self._definitions), _STATISTICS]
 
-    def update(self, changed: Sequence[Definition], removed: Iterable[bytes] = ()) -> None:
-        """Remove some subscriptions, and add or replace others. One keeps its state unless its policy changes."""
+    def incidents(self, ids: Iterable[bytes]) -> Iterator[OpenIncident]:
+        """Yield the open runs and silences of some subscriptions, in any order."""
+        is_chosen = np.zeros(len(self._definitions), np.bool_)
+        is_chosen[[self._slots[id_] for id_ in ids if id_ in self._slots]] = True
+        return list_incidents(self._tables, self._definitions, is_chosen)
+
+    def update(self, changed: Sequence[Definition], removed: Iterable[bytes] = (), since: int = 0) -> None:
+        """Remove some subscriptions, and add or replace others, which have distinct ids.
+
+        One keeps its state unless its policy's identity changes. One that is new or resumed ignores the events that
+        were logged before ``since``. Its deadlines start with the next call of `start_deadlines`.
+        """
         for id_ in removed:
             self._remove(id_)
-        slots, rows = [], []
+        versions: dict[int, tuple[Definition | None, Definition]] = {}
         for new in changed:
-            if (old := self.get(new.id)) is not None and old.policy != new.policy:
+            if (old := self.get(new.id)) is not None and not keeps_state(old, new):
                 self._remove(new.id)
-            policy, options = _compile(new.policy)
-            slots.append(self._slots[new.id] if new.id in self._slots else self._add_slot(new.id))
-            self._definitions[slots[-1]] = msgspec.structs.replace(new, policy=policy)
-            start = at.NEVER if new.not_before is None else new.not_before
-            rows.append((*options, start, -at.NEVER if new.not_after is None else new.not_after, 1))
-        if slots:
-            self._tables.rules[np.ix_(slots, _DEFINED_COLUMNS)] = rows
+                old = None
+            if new != old:
+                versions[self._add_slot(new.id) if old is None else self._slots[new.id]] = old, new
+        if versions:
+            self._define(versions, since)
         if len(self._removed) > max(1_000, len(self._slots), self.keys // 8):
             self._compact()
+
+    def start_deadlines(self, time: int) -> None:
+        """Start the deadlines of the expected keys and resumed subscriptions that are new since the last call."""
+        if not self._has_unstarted:
+            return
+        rules = self._tables.rules
+        is_active = (rules[:, at.IS_LIVE] != 0) & (rules[:, at.IS_PAUSED] == 0)
+        if len(resuming := np.flatnonzero(is_active & (rules[:, at.IS_RESUMING] != 0))):
+            postpone_deadlines(self._tables, resuming, time)
+        for slot in np.flatnonzero(is_active & (rules[:, at.IS_STARTING] != 0)).tolist():
+            self._expect(cast(Definition, self._definitions[slot]), time)
+        rules[is_active, at.IS_STARTING] = rules[is_active, at.IS_RESUMING] = 0
+        self._has_unstarted = False
+
+    def restart_deadlines(self, time: int) -> None:
+        """Let every pending deadline count from a time, unless it is later."""
+        postpone_deadlines(self._tables, np.arange(len(self._definitions)), time)
+
+    def set_rules(self, version: int, grace: int | None = None) -> None:
+        """Set the version of the rules, and the grace period if one is given."""
+        self._tables.counters[[at.RULES, at.GRACE]] = version, self.grace if grace is None else grace
 
     def set_conditions(self, now: int, memory_bytes: int) -> None:
         """Set the time at which the following events count as processed, if it is later, and the memory limit."""
@@ -110,32 +178,44 @@ class AlertState:
             counters[at.LIMIT_BYTES] = memory_bytes
             self._compact()
 
-    def process(self, events: Sequence[AlertEvent]) -> list[Firing]:
-        """Apply events in order, and return their alerts by event and then by id."""
-        flat = flatten(events, int(self._tables.counters[at.EVENTS]), self._slots, self._tables.rules)
-        self._tables.counters[at.EVENTS] += len(events)
-        largest = int((flat.steps.groups[:, at.DATA_STOP] - flat.steps.groups[:, at.DATA_START]).max(initial=0))
-        firings, step = [], 0
-        while step < len(flat.steps.slot):
-            if self.size > self._tables.counters[at.FULL_BYTES]:
-                self._compact()
-            self._reserve(largest)
-            self._tables.counters[at.OUTPUTS] = 0  # here, so that an interrupted call leaves no stale rows
-            step = apply_steps(flat.steps, step, self._tables)
-            firings += self._take_output(flat, events)
-        self.suppressed += flat.candidates - sum(firing.status == "firing" for firing in firings)
-        return sorted(firings, key=lambda firing: (firing.cause, firing.subscription.id))
+    def set_back(self, clock: int) -> None:
+        """Move the clock back."""
+        self._tables.counters[[at.CLOCK, at.NOW, at.NEXT_COMPACTION]] = clock
 
-    def advance(self, clock: int) -> Iterator[list[Firing]]:
+    def process(self, batch: AlertBatch, order: at.Int64s | None = None) -> Iterator[Firings]:
+        """Apply the events in ``order``, by default all, and yield their alerts. Exhaust the iterator."""
+        order = np.arange(batch.events.size) if order is None else order
+        stored_keys = bounded_keys(batch.keys, batch.short_keys)
+        groups = Groups.of(batch.groups, batch.events.columns, batch.digests, batch.data, stored_keys)
+        first = int(self._tables.counters[at.EVENTS])
+        groups.sequence[order] = first + np.arange(len(order))
+        self._tables.counters[at.EVENTS] += len(order)
+        causes = np.stack([groups.owner, groups.sequence[groups.owner] - first])
+        slots = np.fromiter(map(self._slots.get, batch.ids, repeat(at.NONE)), np.int64, len(batch.ids))
+        members = slots[batch.members[col.ID]], batch.members[col.SCORE]
+        largest = int(np.diff(batch.data.offsets).max(initial=0))
+        for steps in unpack_steps(groups, batch.words, *members, order):
+            output, step = Output(), 0
+            while step < len(steps):
+                if self.size > self._tables.counters[at.FULL_BYTES]:
+                    self._compact()
+                self._reserve(largest // 8)
+                self._tables.counters[at.OUTPUTS] = 0  # here, so that an interrupted call leaves no stale rows
+                step = apply_steps(groups, steps, step, self._tables)
+                output.take(self._tables)
+            yield from output.firings(self._definitions, batch, causes)
+
+    def advance(self, clock: int) -> Iterator[Firings]:
         """Move the clock forward, and yield the silences that are due, by deadline. Exhaust the iterator."""
         counters = self._tables.counters
         counters[at.CLOCK] = max(counters[at.CLOCK], clock)
         counters[at.NOW] = max(counters[at.NOW], clock)
         is_done = False
         while not is_done:
-            self._tables.counters[at.OUTPUTS] = 0
+            counters[at.OUTPUTS], output = 0, Output()
             is_done = fire_timers(self._tables)
-            yield self._take_output(None, ())
+            output.take(self._tables)
+            yield from output.firings(self._definitions)
         if counters[at.CLOCK] >= counters[at.NEXT_COMPACTION]:
             self._compact()
 
@@ -143,6 +223,7 @@ class AlertState:
         """Return the whole state as flat arrays, which are valid until the next change."""
         tables = self._tables
         return {
+            "format": np.array([at.FORMAT], np.int64),
             "counters": tables.counters,
             "rules": tables.rules[: len(self._definitions)].ravel(),
             "entries": tables.entries[: self.keys].ravel(),
@@ -154,24 +235,60 @@ class AlertState:
 
     @classmethod
     def from_arrays(cls, arrays: Mapping[str, Any]) -> Self:
-        """Restore a state from the arrays of `to_arrays`, or from their bytes."""
+        """Restore a state from the arrays of `to_arrays`, or from their bytes. Raise like `check_format`."""
+        is_first_format = "format" not in arrays
+        if not is_first_format:
+            check_format(arrays["format"])
         counters, rules, entries, arena = (
             np.frombuffer(arrays[name], "<i8") for name in ("counters", "rules", "entries", "arena")
         )
         state = cls()
         definitions, state._free, state._removed = _definitions_decoder.decode(arrays["definitions"])
-        state._definitions = [d and msgspec.structs.replace(d, policy=_compile(d.policy)[0]) for d in definitions]
+        if is_first_format:
+            counters, rules, entries, arena = upgrade_arrays(counters, rules, entries, arena, definitions)
+        state._definitions = [definition and _with_shared_policy(definition) for definition in definitions]
         state._slots = {found.id: slot for slot, found in enumerate(definitions) if found is not None}
         state._tables = tables = allocate(rules.reshape(-1, at.RULE_COLUMNS).copy(), counters.copy())
+        state._has_unstarted = True
         tables.entries[: state.keys] = entries.reshape(-1, at.ENTRY_COLUMNS)
         tables.arena[: len(arena)] = arena
         link_entries(tables)
         return state
 
+    def _define(self, versions: Mapping[int, tuple[Definition | None, Definition]], since: int) -> None:
+        """Store the new version of each slot, given its old one if it keeps the state."""
+        rules, edits = self._tables.rules, {}
+        rules[np.ix_(list(versions), DEFINED_COLUMNS)] = [defined_row(new) for _, new in versions.values()]
+        if added := {slot: new.id for slot, (old, new) in versions.items() if old is None}:
+            rules[list(added), at.ID_HASH] = id_hashes(ByteRows.of(list(added.values()))).view(np.int64)
+            rules[list(added), at.SINCE] = since
+        for slot, (old, new) in versions.items():
+            self._definitions[slot], options = _with_shared_policy(new), compile_policy(new.policy).options
+            is_resumed = old is not None and old.paused and not new.paused
+            if new.paused or is_resumed:
+                rules[slot, at.SINCE] = at.NOWHERE if new.paused else since
+            if options.expect or (is_resumed and options.silence):
+                rules[slot, at.IS_STARTING] = self._has_unstarted = True
+                rules[slot, at.IS_RESUMING] |= is_resumed
+            if old is not None and affects_entries(old, new) and rules[slot, at.KEYS]:
+                edits[slot] = old, new
+        if edits and self._tables.counters[at.RULES] != at.FIRST_RULES:
+            revise_entries(self._tables, edits)
+
+    def _expect(self, definition: Definition, time: int) -> None:
+        groups = [
+            Group(col.EXPECTED, key, [definition.id], [0], encode_last_match(key, 0, None, _NO_ORIGIN))
+            for key in expected_keys(definition)
+        ]
+        events = events_of([(time, None, _NO_ORIGIN)])
+        events.columns[col.LOGGED] = at.NOWHERE
+        for _ in self.process(batch_of(events, [groups])):
+            raise AssertionError("expecting a key causes no alert")
+
     def _remove(self, id_: bytes) -> None:
         if (slot := self._slots.pop(id_, None)) is not None:
             self._definitions[slot] = None
-            self._tables.rules[slot, at.IS_LIVE] = 0
+            self._tables.rules[slot, [at.IS_LIVE, at.SINCE]] = 0, at.NOWHERE
             self._removed.append(slot)
 
     def _add_slot(self, id_: bytes) -> int:
@@ -186,34 +303,27 @@ class AlertState:
     def _compact(self) -> None:
         before = self._tables.rules[:, at.EVICTED].sum()
         self._tables = compact(self._tables)
-        self.evicted += int(self._tables.rules[:, at.EVICTED].sum() - before)
+        self._evicted += int(self._tables.rules[:, at.EVICTED].sum() - before)
         self._tables.rules[self._removed] = 0
         self._free, self._removed = self._free + self._removed, []
 
     def _reserve(self, blob_words: int) -> None:
         """Leave room for one more blob of this size in a state that is full."""
         arena, counters = self._tables.arena, self._tables.counters
-        if len(arena) < (needed := counters[at.FULL_BYTES] // 8 + max(SPARE_WORDS, blob_words + at.BLOB_HEADER)):
-            self._tables = self._tables._replace(arena=np.zeros(needed + blob_words, np.int64))
-            self._tables.arena[: counters[at.WORDS]] = arena[: counters[at.WORDS]]
-
-    def _take_output(self, flat: FlatEvents | None, events: Sequence[AlertEvent]) -> list[Firing]:
-        tables, firings = self._tables, []
-        for group, slot, status, score, blob in tables.output[: tables.counters[at.OUTPUTS]].tolist():
-            cause = -1 if flat is None else flat.events[group]
-            if flat is None or blob != at.NONE:
-                key, cited = decode_last_match(tables.arena, blob)
-            else:
-                key, cited = flat.keys[group], events[cause]
-            subscription = self._definitions[slot]
-            assert subscription is not None, "the kernel skips removed subscriptions"
-            firings.append(Firing(cause, subscription, _STATUSES[status], key, score, cited))
-        return firings
+        if len(arena) < (needed := counters[at.FULL_BYTES] // 8 + max(SPARE_WORDS, 2 * blob_words)):
+            larger = np.zeros(needed + blob_words, np.int64)
+            larger[: counters[at.WORDS]] = arena[: counters[at.WORDS]]
+            self._tables = self._tables._replace(arena=larger, arena_bytes=larger.view(np.uint8))
 
 
-@lru_cache(4096)
-def _compile(encoded: bytes) -> tuple[bytes, tuple[int, ...]]:
-    """Return a policy's bytes, which many subscriptions then share, and its `_POLICY_COLUMNS` and lifetime."""
-    p = decode_policy(encoded)
-    options = p.cooldown, p.count, p.within, bool(p.distinct), p.on_change, p.for_, p.silence, p.resolved
-    return encoded, (*options, p.longest + RETENTION)
+def check_format(stored: Any) -> None:
+    """Raise `TocsinError` if a later release wrote the state that has this array ``format``."""
+    if (number := int(np.frombuffer(stored, "<i8")[0])) != at.FORMAT:
+        raise TocsinError(
+            f"the alert state has format {number}, and this release reads formats up to {at.FORMAT}; install the "
+            "release that wrote it, or a later one"
+        )
+
+
+def _with_shared_policy(definition: Definition) -> Definition:
+    return msgspec.structs.replace(definition, policy=compile_policy(definition.policy).encoded)

@@ -1,86 +1,88 @@
-"""Converts events to the flat input of the kernel."""
+"""Unpacks a batch into the flat input of the kernel, which has one *step* for each member of each group."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from hashlib import blake2b
-from itertools import repeat
+from collections.abc import Iterator
 from typing import NamedTuple
 
-import msgspec
 import numpy as np
 
-from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import Int64s, Steps
-from tocsin.index.alerts.messages import AlertEvent
+from tocsin.index.alerts import columns as col
+from tocsin.index.alerts.columns import WORD_BITS
+from tocsin.index.alerts.layout import NONE
+from tocsin.index.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.columns.slices import starts_of
+from tocsin.index.jit.kernel import bundle, kernel
 
-_encode = msgspec.msgpack.Encoder().encode
-_last_match_decoder = msgspec.msgpack.Decoder(tuple[bytes, AlertEvent])
+STEPS_AT_ONCE = 1 << 15
+"""Whole events with about this many steps are unpacked together."""
+
+STEP_COLUMNS = 3
+SLOT, SCORE, GROUP = range(STEP_COLUMNS)
 
 
-class FlatEvents(NamedTuple):
-    """The kernel's input, and for each of its groups the position of the event and the key.
+@bundle
+class Groups(NamedTuple):
+    """The groups of a batch, and what the steps read through them.
 
-    ``candidates`` is the number of matches that either fire or are suppressed, which those of ``silence`` never do.
+    Attributes
+    ----------
+    columns, events, digests
+        As in the batch.
+    owner, sequence
+        Each group's event, and each event's sequence number.
+    data, data_offsets, keys, key_offsets
+        Each group's data, and each key in the form in which it is stored.
     """
 
-    steps: Steps
-    events: list[int]
-    keys: list[bytes]
-    candidates: int
+    columns: Int64s
+    events: Int64s
+    digests: Int64s
+    owner: Int64s
+    sequence: Int64s
+    data: UInt8s
+    data_offsets: Int64s
+    keys: UInt8s
+    key_offsets: Int64s
+
+    @classmethod
+    def of(cls, columns: Int64s, events: Int64s, digests: Int64s, data: ByteRows, keys: ByteRows) -> Groups:
+        """Bundle a batch's tables. The caller fills in ``sequence``."""
+        count = events.shape[1]
+        owner, sequence = np.repeat(np.arange(count), events[col.GROUPS]), np.empty(count, np.int64)
+        texts = data.data, data.offsets.view(np.int64), keys.data, keys.offsets.view(np.int64)
+        return cls(columns, events, digests, owner, sequence, *texts)
 
 
-def flatten(events: Sequence[AlertEvent], first: int, slots: Mapping[bytes, int], rules: Int64s) -> FlatEvents:
-    """Return the steps of some events. ``first`` is the sequence number of the first one."""
-    owners, keys, sizes, data, ids, scores = list[int](), list[bytes](), list[int](), list[bytes](), [], []
-    for position, event in enumerate(events):
-        for group in event.groups:
-            owners.append(position)
-            keys.append(group.key)
-            sizes.append(len(group.ids))
-            data.append(group.values)
-            ids += group.ids
-            scores += group.scores
-        for key in event.observed:
-            owners.append(position)
-            keys.append(key)
-            sizes.append(1)
-            data.append(b"")
-            ids.append(b"")  # no subscription has this id
-            scores.append(0)
-    slot = np.fromiter(map(slots.get, ids, repeat(at.UNKNOWN)), np.int64, len(ids))
-    for step in np.flatnonzero(slot == at.UNKNOWN).tolist():
-        if not ids[step]:
-            slot[step] = at.OBSERVATION
-    group_of_step = np.repeat(np.arange(len(sizes)), sizes)
-    known = np.flatnonzero(slot >= 0)
-    awaiting = known[rules[slot[known], at.SILENCE] != 0]
-    for number in np.unique(group_of_step[awaiting]).tolist():
-        data[number] = _encode_last_match(keys[number], events[owners[number]])
-
-    groups = np.empty((len(sizes), at.GROUP_COLUMNS), np.int64)
-    digests = {key: blake2b(key, digest_size=16).digest() for key in set(keys)}
-    groups[:, :2] = np.frombuffer(b"".join(map(digests.__getitem__, keys)), "<i8").reshape(-1, 2)
-    owner = np.array(owners, np.int64)
-    groups[:, at.EVENT] = first + owner
-    groups[:, at.TIME] = np.array([event.time for event in events], np.int64)[owner]
-    timestamps = [at.NEVER if event.timestamp is None else event.timestamp for event in events]
-    groups[:, at.TIMESTAMP] = np.array(timestamps, np.int64)[owner]
-    words = np.fromiter(map(len, data), np.int64, len(data)) // 8
-    groups[:, at.DATA_STOP] = np.cumsum(words)
-    groups[:, at.DATA_START] = groups[:, at.DATA_STOP] - words
-    joined = np.frombuffer(bytearray().join(data), "<i8")
-    steps = Steps(slot, np.array(scores, np.int64), group_of_step, groups, joined)
-    return FlatEvents(steps, owners, keys, len(known) - len(awaiting))
+def unpack_steps(groups: Groups, words: Int64s, slots: Int64s, scores: Int64s, order: Int64s) -> Iterator[Int64s]:
+    """Yield int64 [steps, STEP_COLUMNS] for the events in ``order``, given each member's slot and score."""
+    columns = groups.columns
+    first_group = starts_of(groups.events[col.GROUPS], len(groups.sequence))
+    first_word = starts_of(columns[col.WORDS], len(groups.owner))
+    first_step = starts_of(columns[col.SIZE], len(groups.owner))[first_group]
+    bounds, start = starts_of(np.diff(first_step)[order], len(order)), 0
+    while start < len(order):
+        stop = max(start + 1, int(np.searchsorted(bounds, bounds[start] + STEPS_AT_ONCE, side="right")) - 1)
+        steps = np.empty((bounds[stop] - bounds[start], STEP_COLUMNS), np.int64)
+        _unpack(order[start:stop], first_group, first_word, columns, words, slots, scores, steps)
+        yield steps
+        start = stop
 
 
-def decode_last_match(arena: Int64s, blob: int) -> tuple[bytes, AlertEvent]:
-    """Return the key and the event in the blob of a ``silence`` policy."""
-    start = blob + at.BLOB_HEADER
-    return _last_match_decoder.decode(arena[start + 1 : start + arena[blob + 1]].tobytes()[: arena[start]])
-
-
-def _encode_last_match(key: bytes, event: AlertEvent) -> bytes:
-    """Return a length and that many bytes of MessagePack, padded to whole words."""
-    encoded = _encode((key, (event.time, event.timestamp, (), (), event.origin)))
-    return len(encoded).to_bytes(8, "little") + encoded + bytes(-len(encoded) % 8)
+@kernel
+def _unpack(events, first_group, first_word, groups, words, slots, scores, steps):  # type: ignore[no-untyped-def]
+    step = 0
+    for event in events:
+        for group in range(first_group[event], first_group[event + 1]):
+            base, first, stop = groups[col.BASE, group], step, step + groups[col.SIZE, group]
+            for place in range(first_word[group], first_word[group + 1]):
+                word, member = words[place], base + WORD_BITS * (place - first_word[group])
+                if not groups[col.IS_BITMAP, group]:
+                    word, member = 1, base + word
+                while word:  # a step is written for every bit, and is kept if the bit is set
+                    steps[step, SLOT], steps[step, SCORE] = slots[member], scores[member]
+                    step, word, member = step + (word & 1), word >> 1, member + 1
+            if step < stop:
+                steps[step, SLOT], steps[step, SCORE], step = NONE, 0, stop
+            for own in range(first, stop):
+                steps[own, GROUP] = group

@@ -3,28 +3,37 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterable, Sequence
-from datetime import timedelta
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
 from typing import Any, cast
 
 import msgspec
 
+from tocsin.index.alerts import columns as col
+from tocsin.index.alerts import layout as at
+from tocsin.index.alerts.batch import AlertEvents
+from tocsin.index.alerts.builder import BatchBuilder, event_columns
 from tocsin.index.alerts.changes import ChangeTracker
+from tocsin.index.alerts.definitions import Definition
+from tocsin.index.alerts.firings import STATUSES, Firings, format_incident
 from tocsin.index.alerts.matching import match_policies
-from tocsin.index.alerts.messages import AlertEvent, Firing
-from tocsin.index.alerts.state import AlertState
+from tocsin.index.alerts.state import AlertState, Totals
 from tocsin.index.api.batches import match_texts
 from tocsin.index.api.event_decoder import EventDecoder
-from tocsin.index.api.results import Alert, Match
+from tocsin.index.api.results import Alert, Incident, Match
 from tocsin.index.columns.byte_rows import Int64s
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.array_file import ArrayFile
-from tocsin.schemas.alerts import MAX_MEMORY_BYTES, MIN_MEMORY_BYTES, encode_policy
+from tocsin.schemas.alerts import MAX_GRACE_SECONDS, MAX_MEMORY_BYTES, MIN_MEMORY_BYTES, encode_policy
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import Subscription
+from tocsin.schemas.validation.policy_warnings import describe_late_events, describe_object, describe_unrelated_ends
 from tocsin.schemas.values import SCORE_SCALE
+
+OBJECT_CHECKS = 100
+"""At most this many events that lack an attribute of a policy are decoded, to see whether it is an object."""
 
 _decode_json = msgspec.json.Decoder(dict[str, Any]).decode
 
@@ -38,22 +47,30 @@ class MatcherAlerts:
         A saved state to start from. It is copied to memory only if a policy is applied or changed.
     """
 
-    def __init__(self, memory_bytes: int) -> None:
+    def __init__(self, memory_bytes: int, grace: timedelta) -> None:
         if not MIN_MEMORY_BYTES <= operator.index(memory_bytes) <= MAX_MEMORY_BYTES:
             raise TocsinError(
                 f"alert_memory_bytes must be from {MIN_MEMORY_BYTES:,} to {MAX_MEMORY_BYTES:,}; got {memory_bytes:,}"
             )
+        if not isinstance(grace, timedelta) or not 0 <= grace.total_seconds() <= MAX_GRACE_SECONDS:
+            raise TocsinError(
+                f"alert_grace must be a timedelta from 0 to {MAX_GRACE_SECONDS:,.0f} s; got {grace!r:.60}"
+            )
         self.saved: ArrayFile | None = None
-        self._state = AlertState(memory_bytes)
+        self._state = AlertState(memory_bytes, grace // timedelta(microseconds=1))
         self._tracker = ChangeTracker()
         self._followed: Snapshot | None = None
-        self._changes: dict[bytes, list[Subscription]] = {}
+        self._versions: dict[bytes, list[Subscription]] = {}
+        self._warned: set[str] = set()
+        self._warnings: list[str] = []
+        self._object_checks: dict[str, int] = {}
 
     @property
     def state(self) -> AlertState:
         """What the policies remember."""
         if self.saved is not None:
             self._state, self.saved = AlertState.from_arrays(self.saved.arrays), None
+            self._state.set_rules(at.CURRENT_RULES)
         return self._state
 
     def follow(self, snapshot: Snapshot) -> None:
@@ -65,49 +82,132 @@ class MatcherAlerts:
             self._tracker, self._followed = tracker, snapshot
 
     def note_replaced(self, subscriptions: Iterable[Subscription]) -> None:
-        """Remember the new versions that change a policy, for `reset_replaced`."""
+        """Remember the new versions that can change a subscription's state, for `apply_replaced`."""
         for new in subscriptions if len(self.state) else ():
-            old = self.state.get(new.id.encode())
-            if old is not None and (new.alert is None or old.policy != encode_policy(new.alert)):
-                self._changes.setdefault(old.id, []).append(new)
+            if (old := self.state.get(new.id.encode())) is not None:
+                versions = self._versions.setdefault(old.id, [])
+                if _to_definition(new) != (_to_definition(versions[-1]) if versions else _without_texts(old)):
+                    versions.append(new)
 
-    def reset_replaced(self, rejected: Iterable[Subscription]) -> None:
-        """Discard the state of each policy that an accepted version changed, even if a later one changed it back."""
-        if self._changes:
-            ignored = set(map(id, rejected))
-            self.state.update((), [id_ for id_, versions in self._changes.items() if set(map(id, versions)) - ignored])
-            self._changes = {}
+    def apply_replaced(self, rejected: Iterable[Subscription]) -> None:
+        """Let each accepted version take effect on the state, even if a later one has undone its change."""
+        if self._versions:
+            ignored, state = set(map(id, rejected)), self.state
+            for id_, versions in self._versions.items():
+                for version in (version for version in versions if id(version) not in ignored):
+                    if (definition := _to_definition(version)) is None:
+                        state.update((), [id_])
+                    elif state.get(id_) is not None:
+                        state.update([definition])
+            self._versions = {}
 
     def notify(
         self, snapshot: Snapshot, decoder: EventDecoder, texts: Sequence[bytes], times: Int64s, top: int, stops: bool
     ) -> tuple[list[list[Match | Alert]], dict[int, ValidationError]]:
         """Return the notifications of JSON events, and the errors. With ``stops``, an error leaves no state."""
-        pending: dict[int, AlertEvent] = {}
+        alerting, causes = snapshot.with_policies, list[int]()
+        builder = BatchBuilder(alerting or snapshot)
 
         def collect(positions: Int64s, block: EventBlock) -> None:
-            if (alerting := snapshot.with_policies) is not None:
-                pending.update({positions.item(row): event for row, event in match_policies(alerting, block).items()})
+            if alerting is not None:
+                matches = match_policies(alerting, block)
+                rows = builder.add(matches, lambda rows, *_: AlertEvents.bare(event_columns(block, rows)))
+                causes.extend(positions[rows].tolist())
+                self._check_objects(block, matches.absent)
 
         matches, errors = match_texts(snapshot.without_policies, decoder, texts, times, top, stops, collect)
-        results, causes = cast(list[list[Match | Alert]], matches), list(pending)
-        if not (errors and stops):
+        results = cast(list[list[Match | Alert]], matches)
+        if len(texts) and not (errors and stops):
             self.follow(snapshot)
-            for firing in self.state.process(list(pending.values())):
-                results[causes[firing.cause]].append(_to_alert(firing))
+            self.state.start_deadlines(int(times[0]))
+            if (built := builder.finish()) is not None:
+                before = self.state.totals
+                for firings in self.state.process(built[0]):
+                    for cause, alert in _to_alerts(firings):
+                        results[causes[cause]].append(alert)
+                self._check_ignored(before)
         return results, errors
 
     def advance(self, clock: int) -> list[Alert]:
         """Move the clock, and return the silences that are due."""
-        return [_to_alert(firing) for firings in self.state.advance(clock) for firing in firings]
+        self.state.start_deadlines(clock)
+        return [alert for firings in self.state.advance(clock) for _, alert in _to_alerts(firings)]
+
+    def take_warnings(self) -> list[str]:
+        """Return the warnings since the last call. Each kind is given once."""
+        warnings, self._warnings = self._warnings, []
+        return warnings
+
+    def _check_ignored(self, before: Totals) -> None:
+        if (after := self.state.totals) != before:
+            late, unrelated = self.state.last_ignoring()
+            if after.late > before.late:
+                self._warn("late", late, describe_late_events(after.late - before.late, after.late_before))
+            if after.unrelated > before.unrelated:
+                self._warn("unrelated", unrelated, describe_unrelated_ends(after.unrelated - before.unrelated))
+
+    def _check_objects(self, block: EventBlock, absent: Mapping[str, int]) -> None:
+        for name, row in absent.items():
+            self._object_checks[name] = self._object_checks.get(name, 0) + 1
+            for field in block.events[row].attributes if self._object_checks[name] <= OBJECT_CHECKS else ():
+                if field.startswith(f"{name}."):
+                    self._warn(f"object {name}", None, describe_object(name, field))
+
+    def _warn(self, kind: str, subscription: Definition | None, message: str) -> None:
+        if kind not in self._warned:
+            self._warned.add(kind)
+            where = "" if subscription is None else f" (last for the subscription {subscription.id.decode()!r:.80})"
+            self._warnings.append(message + where)
 
 
-def _to_alert(firing: Firing) -> Alert:
-    subscription = firing.subscription
-    return Alert(
-        subscription.id.decode(),
-        firing.points / SCORE_SCALE,
-        _decode_json(subscription.labels) if subscription.labels else {},
-        _decode_json(firing.key),
-        firing.status,
-        EPOCH + timedelta(microseconds=firing.cited.time),
+def find_incidents(state: AlertState, id_: str | None, labels: Mapping[str, str] | None) -> list[Incident]:
+    """Return the open runs and silences of the subscriptions with this id and these labels, by id and beginning."""
+    ids = state.ids() if id_ is None else [id_.encode(errors="surrogatepass")]
+    if labels:
+        ids = [own for own in ids if (one := state.get(own)) is not None and labels.items() <= _labels(one).items()]
+    incidents = (
+        Incident(one.id.decode(), _labels(one), _to_values(key), status, _to_time(since), format_incident(incident))
+        for one, key, status, since, incident in state.incidents(ids)
     )
+    return sorted(incidents, key=lambda incident: (incident.id, incident.since, incident.incident))
+
+
+def _to_alerts(firings: Firings) -> Iterator[tuple[int, Alert]]:
+    """Yield each alert with its cause."""
+    times = firings.events.columns[col.TIME].tolist()
+    for cause, number, status, score, incident, event, key, reference, _ in firings.columns.T.tolist():
+        subscription = firings.subscriptions[number]
+        alert = Alert(
+            subscription.id.decode(),
+            score / SCORE_SCALE,
+            _labels(subscription),
+            _decode_json(firings.keys.pick([key])[0]),
+            STATUSES[status],
+            _to_time(times[event]),
+            format_incident(incident) if incident else None,
+            _to_values(firings.references[reference]) if reference >= 0 else None,
+        )
+        yield cause, alert
+
+
+def _to_definition(s: Subscription) -> Definition | None:
+    """Return the fields of a subscription that its state depends on."""
+    if s.alert is None:
+        return None
+    return Definition(s.id.encode(), encode_policy(s.alert), b"", b"", s.not_before, s.not_after, s.paused)
+
+
+def _without_texts(definition: Definition) -> Definition:
+    return msgspec.structs.replace(definition, labels=b"", topic=b"", compared=0)
+
+
+def _labels(subscription: Definition) -> dict[str, str]:
+    return _decode_json(subscription.labels) if subscription.labels else {}
+
+
+def _to_values(text: bytes) -> dict[str, Any] | None:
+    return _decode_json(text) if text else None
+
+
+def _to_time(microseconds: int) -> datetime:
+    return EPOCH + timedelta(microseconds=microseconds)

@@ -5,13 +5,13 @@ from __future__ import annotations
 import threading
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Self
 
 import numpy as np
 
 from tocsin.index.api import conversion
-from tocsin.index.api.alerting import MatcherAlerts
+from tocsin.index.api.alerting import MatcherAlerts, find_incidents
 from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput, SubscriptionInput
@@ -21,7 +21,7 @@ from tocsin.index.api.memory_index import MemoryIndex, Rejection
 from tocsin.index.api.oracle_search import Outcome, match_with_oracle
 from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader, save_index
-from tocsin.index.api.results import Alert, Explanation, Match, Subscription
+from tocsin.index.api.results import Alert, Explanation, Incident, Match, Subscription
 from tocsin.index.api.search import match_event
 from tocsin.index.api.tables import Table, iterate_subscriptions
 from tocsin.index.decoding.projection import EVERYTHING, projection_of
@@ -32,7 +32,7 @@ from tocsin.index.jit.locks import delay_fork
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath
 from tocsin.schemas import records
-from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
+from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, DEFAULT_MEMORY_BYTES
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
@@ -56,6 +56,8 @@ class Matcher:
         The size limits of subscriptions and events.
     alert_memory_bytes
         The limit on what alert policies remember, as in the setting ``job.alert_memory_bytes``.
+    alert_grace
+        The time by which an event may be out of order without being late, as in ``job.alert_grace_seconds``.
 
     Examples
     --------
@@ -66,7 +68,12 @@ class Matcher:
     """
 
     def __init__(
-        self, engine: str = "block", *, limits: Limits = DEFAULT_LIMITS, alert_memory_bytes: int = DEFAULT_MEMORY_BYTES
+        self,
+        engine: str = "block",
+        *,
+        limits: Limits = DEFAULT_LIMITS,
+        alert_memory_bytes: int = DEFAULT_MEMORY_BYTES,
+        alert_grace: timedelta = timedelta(seconds=DEFAULT_GRACE_SECONDS),
     ) -> None:
         report_first_compilation()
         self._index = MemoryIndex(engine_named(engine))
@@ -75,7 +82,7 @@ class Matcher:
         self._loader: IndexLoader | None = None  # set for a read-only matcher
         self._decoder = EventDecoder(EVERYTHING, limits)
         self._lock = threading.Lock()
-        self._alerts = MatcherAlerts(alert_memory_bytes)
+        self._alerts = MatcherAlerts(alert_memory_bytes, alert_grace)
 
     @classmethod
     def open(cls, directory: AnyPath, *, limits: Limits = DEFAULT_LIMITS) -> Self:
@@ -345,6 +352,9 @@ class Matcher:
         with delay_fork(), self._lock:
             decoder = self._decoder_for(snapshot := self._snapshot(texts))
             results, rejected = self._alerts.notify(snapshot, decoder, texts, micros, limit, stops=on_error is None)
+            messages = self._alerts.take_warnings()
+        for message in messages:
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
         report_errors(rejected | errors, on_error)
         return results
 
@@ -358,6 +368,16 @@ class Matcher:
         with delay_fork(), self._lock:
             self._alerts.follow(self._snapshot(()))
             return self._alerts.advance(clock)
+
+    def firing(self, id: str | None = None, *, labels: Mapping[str, str] | None = None) -> list[Incident]:
+        """Return the open runs and silences, by id and then by their beginning.
+
+        ``id`` and ``labels`` choose the subscription with this id, and those that have all of these labels.
+        """
+        await_kernels(self._index.engine.name)
+        with delay_fork(), self._lock:
+            self._alerts.follow(self._snapshot(()))
+            return find_incidents(self._alerts.state, id if id is None else conversion.check_id_type(id), labels)
 
     def explain(self, id: str, event: EventInput, *, time: datetime | None = None) -> Explanation:
         """Return why a subscription does or does not match an event.
@@ -413,7 +433,7 @@ class Matcher:
         self._check_analyser()
         snapshot = self._index.snapshot() if texts is None else self._index.snapshot_for(texts)
         failures = self._index.failures
-        self._alerts.reset_replaced(
+        self._alerts.apply_replaced(
             s for failure in failures if isinstance(failure, Rejection) for s in failure.versions
         )
         while failures:

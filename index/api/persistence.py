@@ -15,6 +15,7 @@ from tocsin.index.api.memory_index import MemoryIndex, live_subscriptions
 from tocsin.index.contract.engine import Engine
 from tocsin.index.engines import ENGINES, engine_named
 from tocsin.index.indexing.garbage import collect
+from tocsin.index.reference.alert_oracle import DEFAULT_GRACE
 from tocsin.index.search.deferred import DeferringEngine
 from tocsin.index.search.reader import IndexReader, LiveSegment, Snapshot
 from tocsin.index.segments.building import IN_EFFECT
@@ -89,7 +90,8 @@ def save_index(snapshot: Snapshot, engine: Engine, directory: AnyPath, alerts: A
     layout.create()
     entries = [_write(layout, live, engine, base) for live in snapshot.segments]
     name = ""
-    if alerts is not None and (len(alerts) or alerts.memory_bytes != DEFAULT_MEMORY_BYTES):
+    defaults = DEFAULT_MEMORY_BYTES, DEFAULT_GRACE
+    if alerts is not None and (len(alerts) or (alerts.memory_bytes, alerts.grace) != defaults):
         name = files.unique_name()
         write_arrays(layout.alert_state(name), ALERT_STATE_KIND, {}, alerts.to_arrays())
     try:

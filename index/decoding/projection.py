@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from weakref import WeakKeyDictionary
 
+from tocsin.index.alerts.policy_index import until_matcher
 from tocsin.index.block.matcher import BlockMatcher
 from tocsin.index.contract.engine import SegmentMatcher
 from tocsin.index.events.projection import EVERYTHING, Projection
@@ -33,6 +34,8 @@ def _shared(projection: Projection) -> Projection:
 
 def _of_segment(live: LiveSegment) -> Projection:
     projection, keys = _of_matcher(live.matcher), live.segment.rows.key_shapes.attributes
+    if (until := until_matcher(live.segment)) is not None:
+        projection = Projection.union([projection, _of_matcher(until)])
     return Projection.union([projection, Projection(keys)]) if keys and projection is not EVERYTHING else projection
 
 

@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.alerts.messages import AlertEvent
+from tocsin.index.alerts.matching import PolicyMatches
 from tocsin.index.events.lazy import LazySequence
 from tocsin.index.reference.oracle import match_subscription, matches
 from tocsin.index.search.reader import LiveSegment, MergedMatches, Snapshot
-from tocsin.index.tools.result_rule import Match, policy_violation, ranking_violation
+from tocsin.index.tools.result_rule import Match, ranking_violation, score_violation
 from tocsin.index.tools.verify import Difference, matches_of_event
 from tocsin.schemas.expression import And, In, Range
 from tocsin.schemas.records import Event, Subscription
@@ -48,11 +48,11 @@ class Address(NamedTuple):
 
 
 class BlockResult(NamedTuple):
-    """A block's matches in a snapshot: ``found`` in ``without_policies``, and the others by row."""
+    """A block's matches in a snapshot: ``found`` in ``without_policies``, and the others, if it has policies."""
 
     snapshot: Snapshot
     found: MergedMatches
-    for_policies: dict[int, AlertEvent]
+    for_policies: PolicyMatches | None
 
 
 class EventResult:
@@ -73,29 +73,24 @@ class EventResult:
         self._top = default_top if event.top is None else event.top
         self._plain = block.snapshot.without_policies.segments
         self._found = matches_of_event(block.found, row)
-        self._groups = block.for_policies[row].groups if row in block.for_policies else []
+        self._with_policies = () if block.snapshot.with_policies is None else block.snapshot.with_policies.segments
+        others = block.found.part(0, 0) if block.for_policies is None else block.for_policies.found
+        self._for_policies = matches_of_event(others, row)
         texts = (value for values in event.attributes.values() for value in values if isinstance(value, str))
         self._longest_text = max(map(len, texts), default=0)
 
     def __len__(self) -> int:
-        return len(self._found.event) + sum(len(group.ids) for group in self._groups)
+        return len(self._found.event) + len(self._for_policies.event)
 
     def reported(self, number: int) -> Address:
         """Return the subscription of a match. Those that went to policies follow the ranked ones."""
         if number < len(self._found.event):
             return _address_at(self._plain, self._found, number)
-        number -= len(self._found.event)
-        for group in self._groups:
-            if number < len(group.ids):
-                return next(a for a in self.addresses_of(group.ids[number]) if a.live.segment.info.alerts)
-            number -= len(group.ids)
-        raise IndexError(number)
+        return _address_at(self._with_policies, self._for_policies, number - len(self._found.event))
 
     def addresses_of(self, id_: bytes) -> list[Address]:
-        """Return the stored versions of an id. Matches for policies have only an id, so one version stands for all."""
-        with_policies = () if self._snapshot.with_policies is None else self._snapshot.with_policies.segments
-        deleted_last = sorted(_find(with_policies, id_), key=lambda address: address.is_deleted)
-        return [*_find(self._plain, id_), *deleted_last[:1]]
+        """Return the stored versions of an id."""
+        return [*_find(self._plain, id_), *_find(self._with_policies, id_)]
 
     def compare(self, address: Address) -> Difference | None:
         """Evaluate a subscription with the oracle, and return how the result differs from what it may be."""
@@ -104,14 +99,14 @@ class EventResult:
         points = None if is_excluded else match_subscription(subscription, self._event)
         id_ = subscription.id.encode()
         expected = None if points is None else Match(id_, points)
-        if subscription.alert is None:
-            places = self._places(address)
-            scores = [int(self._found.score[place]) for place in places]
-            violation = ranking_violation(expected, places, _ranking(self._plain, self._found), self._top)
+        is_ranked = subscription.alert is None
+        segments, found = (self._plain, self._found) if is_ranked else (self._with_policies, self._for_policies)
+        places = _places(segments, found, address)
+        scores = [int(found.score[place]) for place in places]
+        if is_ranked:
+            violation = ranking_violation(expected, places, _ranking(segments, found), self._top)
         else:
-            groups = (group for group in self._groups if id_ in group.ids)
-            scores = [score for g in groups for one, score in zip(g.ids, g.scores, strict=True) if one == id_]
-            violation = policy_violation(expected, scores, subscription.alert, self._event)
+            violation = score_violation(expected, scores)
         if violation is None:
             return None
         return Difference(self._row, subscription.id, points, next(iter(scores), None), violation=violation)
@@ -123,10 +118,6 @@ class EventResult:
         meter = CostMeter()
         meter.add(address.live.segment.rows.subscription(address.ordinal).expression)
         return meter.upper_bound * self._longest_text * _SECONDS_PER_COST_AND_CHARACTER
-
-    def _places(self, address: Address) -> list[int]:
-        places: list[int] = np.flatnonzero(self._found.subscription == address.ordinal).tolist()
-        return [place for place in places if self._plain[self._found.segment[place]] is address.live]
 
 
 def nth_address(snapshot: Snapshot, number: int) -> Address:
@@ -145,6 +136,11 @@ def _fails_guard(subscription: Subscription, event: Event) -> bool:
         return False
     guards = (arg for arg in subscription.expression.args if isinstance(arg, In | Range))
     return not all(matches(guard, event) for guard in guards if isinstance(guard.attribute, str))
+
+
+def _places(segments: Sequence[LiveSegment], found: MergedMatches, address: Address) -> list[int]:
+    places: list[int] = np.flatnonzero(found.subscription == address.ordinal).tolist()
+    return [place for place in places if segments[found.segment[place]] is address.live]
 
 
 def _address_at(segments: Sequence[LiveSegment], found: MergedMatches, place: int) -> Address:

@@ -10,8 +10,6 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from tocsin.index.reference.oracle import as_score
-from tocsin.schemas.alerts import AlertPolicy
-from tocsin.schemas.records import Event
 
 
 class Match(NamedTuple):
@@ -40,7 +38,7 @@ def ranking_violation(expected: Match | None, places: Sequence[int], ranking: Se
     """
     if not places and expected is not None and 0 < top <= len(ranking) and rank_key(ranking[-1]) < rank_key(expected):
         return None
-    if violation := _score_violation(expected, [ranking[place].score for place in places]):
+    if violation := score_violation(expected, [ranking[place].score for place in places]):
         return violation
     for place in places:
         if 0 < top <= place:
@@ -50,16 +48,8 @@ def ranking_violation(expected: Match | None, places: Sequence[int], ranking: Se
     return None
 
 
-def policy_violation(expected: Match | None, scores: Sequence[int], policy: AlertPolicy, event: Event) -> str | None:
-    """Like `ranking_violation`, given the scores of a subscription's matches that reached its policy.
-
-    Top-k does not apply. A match is withheld if the event lacks an attribute that the policy requires.
-    """
-    required = [*(policy.per if policy.on_change else ()), *([policy.distinct] if policy.distinct else ())]
-    return _score_violation(expected if all(name in event.attributes for name in required) else None, scores)
-
-
-def _score_violation(expected: Match | None, scores: Sequence[int]) -> str | None:
+def score_violation(expected: Match | None, scores: Sequence[int]) -> str | None:
+    """Like `ranking_violation` without top-k, given the scores of a subscription's matches."""
     if expected is None:
         return f"an invented match with score {as_score(scores[0])}" if scores else None
     if not scores:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import threading
 
+from tocsin.index.reference.alert_oracle import DEFAULT_GRACE
 from tocsin.stream.common.offsets import Offsets, covers
 
-GRACE = 5_000_000
-"""The microseconds that an event may take from its timestamp to its topic without a false silence."""
+GRACE = DEFAULT_GRACE
+"""By default, the microseconds that an event may take from its timestamp to its topic without a false silence."""
 
 MAX_READINGS = 1_024
 
@@ -18,7 +19,8 @@ UNKNOWN = 0
 class AlertClock:
     """Readings of the event topics' end offsets that the job has not reached yet. Thread-safe."""
 
-    def __init__(self) -> None:
+    def __init__(self, grace: int = GRACE) -> None:
+        self._grace = grace
         self._readings: list[tuple[int, Offsets]] = []
         self._clock = UNKNOWN
         self._lock = threading.Lock()
@@ -34,5 +36,11 @@ class AlertClock:
         """Return the clock, given that the events below these offsets are committed."""
         with self._lock:
             while self._readings and covers(committed, self._readings[0][1]):
-                self._clock = max(self._clock, self._readings.pop(0)[0] - GRACE)
+                self._clock = max(self._clock, self._readings.pop(0)[0] - self._grace)
             return self._clock
+
+    def awaited(self, committed: Offsets) -> tuple[int, Offsets] | None:
+        """Return the moment and the end offsets of the reading that holds the clock back, if any."""
+        self.at(committed)
+        with self._lock:
+            return self._readings[0] if self._readings else None

@@ -1,25 +1,33 @@
 """The alert stage's position in the log, which it commits together with its alerts.
 
 The group ``NAME-alerts`` has two offsets with the same metadata. One is in the log. The other is in the subscriptions
-topic, because Kafka deletes a topic's offsets with the topic, and the job must notice that it has lost its state.
+topic, because Kafka deletes a topic's offsets with the topic, and the job must notice that it has lost its state. The
+same transaction writes the position to the log, where it outlasts the offsets and tells whose log this is.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Self
 
 import msgspec
+from confluent_kafka import KafkaException
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.alerts.log_reader import LogReader
 from tocsin.stream.commit.output import CommitResult, TransactionalOutput
-from tocsin.stream.config.query_names import ALERTS
+from tocsin.stream.config.query_names import ALERTS, alert_topic_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.encoding.alert_log import POSITION_KEY
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.alert_topic import delete_records, open_alert_topic
 from tocsin.stream.kafka.topic_identity import TopicIdentity
+from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.transaction_parts import Row
+
+FIRST_SEARCH = 64
+"""The search for a position reads this many offsets at the end of the log, and eight times as many in each step."""
 
 _LOG, _WITNESS = 0, 1
 """The slots of the two offsets."""
@@ -36,6 +44,8 @@ class Position(msgspec.Struct, frozen=True):
         The alerts of all rounds that end below ``offset`` are delivered, and so many of a round that ends there.
     start, snapshot
         The state is the snapshot with this token, or empty without one, plus the log from the offset ``start`` on.
+    owner
+        The name of the job. Release 0.2.0 recorded none.
     """
 
     log: str
@@ -43,9 +53,49 @@ class Position(msgspec.Struct, frozen=True):
     delivered: int = 0
     start: int = 0
     snapshot: str = ""
+    owner: str = ""
 
 
 _position_decoder = msgspec.json.Decoder(Position)
+
+
+def decode_position(text: str | bytes) -> Position | None:
+    """Return the position in an offset's metadata or in a message, or None if that is something else."""
+    try:
+        return _position_decoder.decode(text)
+    except msgspec.DecodeError:
+        return None
+
+
+def find_position(settings: Settings, ends: clients.BrokerMetadata) -> Position | None:
+    """Return the last position in the log, or None if it has none.
+
+    Raises
+    ------
+    TocsinError
+        The position is another job's, or the log cannot be read.
+    """
+    name, size, found = alert_topic_of(settings), FIRST_SEARCH, None
+    stop = ends.of(name)[0]
+    while found is None and stop > (beginning := ends.beginnings(name)[0]):
+        start = max(beginning, stop - size)
+        try:
+            with closing(LogReader(settings, start)) as reader:
+                values = [message.value for message in reader.read_to(stop) if message.key == POSITION_KEY]
+        except KafkaException as error:
+            if start >= ends.beginnings(name)[0]:
+                raise TocsinError(
+                    f"cannot read the alert log {name} ({error.args[0].str()}); that needs the permission Read on it"
+                ) from error
+            size, stop = FIRST_SEARCH, ends.of(name)[0]  # a running job has deleted records after a snapshot
+            continue
+        found, stop, size = decode_position(values[-1]) if values else None, start, 8 * size
+    if found is not None and found.owner != settings.job.name:
+        raise TocsinError(
+            f"the alert log {name} belongs to the job {found.owner!r:.80}, not to {settings.job.name!r}; give each job "
+            "its own topics.alerts, or leave that empty"
+        )
+    return found
 
 
 class AlertOutput:
@@ -75,35 +125,38 @@ class AlertOutput:
         Raises
         ------
         TocsinError
-            The log or its offsets were lost or changed.
+            The log is another job's, or was lost, or its offsets were changed.
         """
         name, committed = self.topic.topic, self.producer.committed
         end = ends.of_all_records(name)[0]
         if not committed and not end:
             return None
-        if _LOG not in committed:
+        if _LOG in committed:
+            position = decode_position(self.producer.read_metadata())
+            if position is None or position.offset != committed[_LOG]:
+                raise self._lost(f"the offsets of the group {self.producer.name} were changed")
+        elif (position := find_position(self._settings, ends)) is None:
             lost = f"the offsets of the group {self.producer.name} have expired or were deleted"
             raise self._lost(f"the topic {name} was deleted, or topics.alerts has changed" if committed else lost)
-        try:
-            position = _position_decoder.decode(self.producer.read_metadata())
-        except msgspec.DecodeError:
-            position = None
-        if position is None or position.offset != committed[_LOG]:
-            raise self._lost(f"the offsets of the group {self.producer.name} were changed")
         if position.log != self.topic.id or position.offset > end or position.start < ends.beginnings(name)[0]:
             raise self._lost(f"the topic {name} was recreated or has lost records")
+        if _LOG not in committed or not position.owner:
+            position = msgspec.structs.replace(position, owner=self._settings.job.name)
+            self.commit([], position)
         self.producer.metadata = msgspec.json.encode(position).decode()
         return position
 
     def commit(self, rows: Sequence[Row], position: Position, indexed: int = 0) -> CommitResult:
         """Commit rows and a position. ``indexed`` is the job's offset in the first partition of the subscriptions."""
         offsets = {_LOG: position.offset, _WITNESS: indexed}  # a current offset shows no lag in monitoring tools
-        return self.producer.commit_at(rows, offsets, msgspec.json.encode(position).decode())
+        encoded = msgspec.json.encode(position)
+        return self.producer.commit_at([*rows, (Kind.ALERT_LOG, POSITION_KEY, encoded)], offsets, encoded.decode())
 
     def reset(self, ends: clients.BrokerMetadata) -> Position:
-        """Start from an empty state at the end of the log, and return that position."""
+        """Start from an empty state at the end of the log, and return that position. Raise like `find_position`."""
+        find_position(self._settings, ends)
         end = ends.of_all_records(self.topic.topic)[0]
-        self.commit([], position := Position(self.topic.id, end, start=end))
+        self.commit([], position := Position(self.topic.id, end, start=end, owner=self._settings.job.name))
         if end:
             with suppress(TocsinError):  # the stage reports it after its first snapshot
                 delete_records(self._settings, end)

@@ -6,60 +6,85 @@ from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 
-from tocsin.index.alerts.state import AlertState
-from tocsin.stream.alerts.rounds import MessageSpool
-from tocsin.stream.encoding.alert_log import SNAPSHOT_PREFIX, decode_snapshot_piece
+from tocsin.index.alerts.state import AlertState, check_format
+from tocsin.stream.alerts.replay import LogReplay, Progress
+from tocsin.stream.alerts.spool import Place, Spool
+from tocsin.stream.alerts.waiting import Waiting
+from tocsin.stream.encoding.alert_log import SNAPSHOT_PREFIX, Message, decode_snapshot_piece
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.transaction_parts import Row
 
 PIECE_BYTES = 16_000_000
-"""Each piece has a transaction of its own."""
+"""A transaction ends with the piece that takes it to this size."""
 
+_PROGRESS, _WAITING = "progress", "waiting"
+"""The names of the pieces that are no arrays of the state. Its array ``format`` comes first."""
 
-class Message(NamedTuple):
-    """A message of the log, and the offset of its last record."""
-
-    offset: int
-    key: bytes
-    value: bytes
-
-
+_encode = msgspec.msgpack.encode
 _message_decoder = msgspec.msgpack.Decoder(Message)
+_progress_decoder = msgspec.msgpack.Decoder(Progress)
+_waiting_decoder = msgspec.msgpack.Decoder(tuple[Waiting, bytes])
 
 
-def snapshot_rows(state: AlertState, token: str) -> Iterator[Row]:
-    """Yield the messages of a snapshot. The state must not change meanwhile."""
-    key = SNAPSHOT_PREFIX + token.encode()
-    for name, array in state.to_arrays().items():
-        data = array.view("u1")
-        for start in range(0, max(len(data), 1), PIECE_BYTES):
-            yield Kind.ALERT_LOG, key, msgspec.msgpack.encode((name, data[start : start + PIECE_BYTES].data))
-    yield Kind.ALERT_LOG, key, msgspec.msgpack.encode(("", b""))
+def snapshot_parts(replay: LogReplay, token: str) -> Iterator[list[Row]]:
+    """Yield the messages of a snapshot, by transaction. The last message that was applied must be a marker."""
+    key, part, size = SNAPSHOT_PREFIX + token.encode(), list[Row](), 0
+    for piece in map(_encode, _pieces(replay)):
+        part.append((Kind.ALERT_LOG, key, piece))
+        if (size := size + len(piece)) >= PIECE_BYTES:
+            yield part
+            part, size = [], 0
+    yield [*part, (Kind.ALERT_LOG, key, _encode(("", b"")))]
 
 
-def restore(messages: Iterator[Message], token: str, folder: Path) -> tuple[AlertState, Iterator[Message]]:
-    """Read messages up to the end of a snapshot. Return its state, and the other messages that were read.
+def restore(replay: LogReplay, messages: Iterator[Message], token: str, folder: Path | None) -> Iterator[Message]:
+    """Read messages up to the end of a snapshot into a new replay. Return the other messages that were read.
 
     The log continues while a snapshot is written, so those messages come after the state.
+
+    Raises
+    ------
+    TocsinError
+        A later release wrote the snapshot.
     """
-    key, others = SNAPSHOT_PREFIX + token.encode(), MessageSpool(folder)
+    key, others, places = SNAPSHOT_PREFIX + token.encode(), Spool(folder), list[Place]()
     arrays: dict[str, bytearray] = defaultdict(bytearray)
     for message in messages:
         if message.key == key:
             name, data = decode_snapshot_piece(message.value)
             if not name:
                 break
-            arrays[name] += data
+            _read_piece(replay, name, data, arrays)
         elif not message.key.startswith(SNAPSHOT_PREFIX):
-            others.add(b"", msgspec.msgpack.encode(message))
-    return AlertState.from_arrays(arrays), _replay(others)
+            places.append(others.add(_encode(message)))
+    replay.state = AlertState.from_arrays(arrays)
+    return _read_again(others, places)
 
 
-def _replay(spool: MessageSpool) -> Iterator[Message]:
+def _pieces(replay: LogReplay) -> Iterator[tuple[str, bytes | memoryview]]:
+    for name, array in replay.state.to_arrays().items():
+        data = array.view("u1")
+        for start in range(0, max(len(data), 1), PIECE_BYTES):
+            yield name, data[start : start + PIECE_BYTES].data
+    yield _PROGRESS, _encode(replay.progress)
+    for message in replay.waiting.messages():
+        yield _WAITING, _encode(message)
+
+
+def _read_piece(replay: LogReplay, name: str, data: bytes, arrays: dict[str, bytearray]) -> None:
+    if name == _PROGRESS:
+        replay.progress = _progress_decoder.decode(data)
+    elif name == _WAITING:
+        replay.waiting.add(*_waiting_decoder.decode(data))
+    else:
+        arrays[name] += data
+        if name == "format":
+            check_format(data)
+
+
+def _read_again(spool: Spool, places: list[Place]) -> Iterator[Message]:
     with closing(spool):
-        for stream in spool.streams():
-            yield from map(_message_decoder.decode, stream)
+        yield from (_message_decoder.decode(spool.read(place)) for place in places)

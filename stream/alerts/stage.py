@@ -1,8 +1,8 @@
 """The alert stage: applies the log to the alert state, and commits the alerts with its position in the log.
 
-The state and the alerts are a function of the log alone. A *round* is the events up to the next marker. For each:
+The state and the alerts are a function of the log alone; see `tocsin.stream.alerts.replay`. For each round:
 
-1. Merge the round's partitions by time, and pass the events through the state. Then advance the clock.
+1. Apply it.
 2. Skip the alerts that the committed position covers. After a restart, earlier rounds only rebuild the state.
 3. Commit the other alerts with the new position, in several transactions if there are very many.
 4. If the log since the last snapshot has outgrown the state, write a new snapshot, commit a position that names it,
@@ -16,33 +16,31 @@ import math
 import threading
 import time
 import uuid
-from collections import Counter
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, nullcontext
 from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 
+import numpy as np
 from msgspec.structs import replace
 
-from tocsin.index.alerts.messages import Firing
-from tocsin.index.alerts.state import AlertState
+from tocsin.index.alerts.firings import STATUS, STATUSES, Firings
 from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.schemas.codecs.avro_schemas import RegistryUnavailable
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.alerts.log_reader import LogReader
 from tocsin.stream.alerts.position import AlertOutput, Position
-from tocsin.stream.alerts.records import alert_rows
-from tocsin.stream.alerts.rounds import MessageSpool, merge_by_time
-from tocsin.stream.alerts.snapshots import Message, restore, snapshot_rows
+from tocsin.stream.alerts.records import AlertEncoder
+from tocsin.stream.alerts.replay import LogReplay
+from tocsin.stream.alerts.snapshots import restore, snapshot_parts
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.alert_recorder import AlertRecorder
-from tocsin.stream.encoding import alert_log
-from tocsin.stream.kafka import clients
+from tocsin.stream.encoding.alert_log import CHANGES_KEY, MARKER_KEY, START_KEY, Message
 from tocsin.stream.kafka.alert_topic import delete_records
-from tocsin.stream.kafka.ranges import PartitionReader
 from tocsin.stream.monitoring.alert_instruments import AlertInstruments
 from tocsin.stream.workers.encoding import Encoding
 from tocsin.stream.workers.transaction_parts import Row
@@ -54,13 +52,17 @@ MESSAGE_COST, SUBSCRIPTION_COST = 1_000, 200
 """The bytes that a message counts for besides its value, and that a subscription adds to a snapshot."""
 
 TRANSACTION_BYTES = 16_000_000
-ALERTS_AT_ONCE = 256
-"""So many alerts are encoded between two checks of a transaction's size."""
+ALERTS_AT_ONCE = 16_384
+"""At most this many alerts are encoded between two checks of a transaction's size."""
 
 IDLE_COMMIT_SECONDS = 5.0
 """Rounds without alerts need no commit. One is made at this interval, so that the group's lag stays meaningful."""
 
 POLL_SECONDS, REGISTRY_PAUSE_SECONDS = 0.1, 5.0
+
+_RECOVERING = "it is recovering its state and the backlog of an earlier run"
+_APPLYING = "matches arrive faster than it applies them; see job.alert_max_lag_seconds"
+_WAITING = "it cannot read its log: a transaction in it is open, or the brokers are slow"
 
 
 @dataclass(frozen=True, eq=False)
@@ -92,26 +94,40 @@ class AlertStage:
 
     Attributes
     ----------
-    state
-        Its subscriptions change only when a `ChangeList` is applied.
-    offset, last_change
-        The offset below which the log has been applied, and the number of the last `ChangeList` before it.
+    log
+        The result of the messages so far. Its subscriptions change only when a change list is applied.
+    token
+        Identifies the `tocsin.stream.encoding.alert_log.Start` of this run of the job.
+    offset
+        The offset below which the log has been applied.
     next_deadline
         That of the state after the last round.
+    activity
+        What the stage is doing, as the cause of a delay.
     """
 
     def __init__(self, context: StageContext, output: AlertOutput, position: Position) -> None:
-        self.state = AlertState()
-        self.offset, self.last_change = -1, 0
+        self.log, self.token, self.offset = LogReplay(context.folder), uuid.uuid4().hex, -1
         self.next_deadline: int | None = None
+        self.activity = _RECOVERING
         self.stopping = threading.Event()
         self._context, self._output, self._position = context, output, position
+        job, topic = context.settings.job, context.settings.topics.event_topics[0]
+        self._encoder = AlertEncoder(context.encoding, job.emit, topic, job.alert_hide_unmatched)
         self._recorder = AlertRecorder(context.folder, context.say)
-        self._round = MessageSpool(context.folder)
-        self._removed: set[bytes] = set()  # during this round
         self._log_bytes = 0
         self._committed_at = -math.inf
-        self._can_delete, self._is_restored = True, not position.snapshot
+        self._can_delete = True
+
+    @property
+    def is_recovering(self) -> bool:
+        """Whether some of what earlier runs wrote to the log has yet to be applied."""
+        return self.log.run != self.token
+
+    @property
+    def last_change(self) -> int:
+        """The number of this run's last change list that has been applied."""
+        return 0 if self.is_recovering else self.log.last_change
 
     def run(self) -> None:
         """Recover the state, and apply the log until `stopping` is set.
@@ -123,95 +139,79 @@ class AlertStage:
         TocsinError
             Another job has taken over, or a transaction failed permanently.
         """
-        configuration = clients.reader(self._context.settings) | {"auto.offset.reset": "error"}
-        with closing(PartitionReader(configuration, {(self._output.topic.topic, 0): self._position.start})) as reader:
-            try:
-                messages = self._read(reader)
-                if not self._is_restored:
-                    self.state, earlier = restore(messages, self._position.snapshot, self._context.folder)
-                    messages, self._is_restored = chain(earlier, messages), True
-                for message in messages:
-                    self._apply(message)
-            finally:
-                self._round.close()
+        with closing(LogReader(self._context.settings, self._position.start)) as reader, closing(self.log):
+            messages = self._read(reader)
+            if self._position.snapshot:
+                reader.skips_snapshots = False
+                messages = chain(restore(self.log, messages, self._position.snapshot, self._context.folder), messages)
+                reader.skips_snapshots = True
+            for message in messages:
+                self._apply(message)
 
-    def _read(self, reader: PartitionReader) -> Iterator[Message]:
-        assembler = alert_log.MessageAssembler()
+    def _read(self, reader: LogReader) -> Iterator[Message]:
         while True:
             self._check_stop()
-            for record in reader.poll(POLL_SECONDS, 64):
-                key = record.key() or b""
-                if self._is_restored and key.startswith(alert_log.SNAPSHOT_PREFIX):
-                    continue
-                if (value := assembler.add(key, record.value() or b"\0")) is not None:
-                    yield Message(record.offset() or 0, key, value)
-            if self._is_restored:
-                (offset,) = reader.positions.values()
-                self.next_deadline = self.state.next_deadline
-                self.offset = offset
-                self._context.instruments.state(self.state.keys, self.state.size)
-                if offset >= self._position.offset:
-                    self._recorder.update(self.state)
+            before = reader.offset
+            yield from reader.poll(POLL_SECONDS)
+            if reader.skips_snapshots:
+                state = self.log.state
+                self.next_deadline, self.offset = state.next_deadline, reader.offset
+                self._context.instruments.state(state.keys, state.size, self.log.waiting.size)
+                if reader.offset >= self._position.offset:
+                    self._recorder.update(state)
+                if reader.offset == before:
+                    self.activity = _WAITING
 
     def _apply(self, message: Message) -> None:
         self._log_bytes += MESSAGE_COST + len(message.value)
-        if message.key.startswith(alert_log.EVENTS_PREFIX):
-            self._round.add(message.key, message.value)
-        elif message.key == alert_log.CHANGES_KEY:
-            self._apply_changes(message.offset, alert_log.decode_changes(message.value))
-        elif message.key == alert_log.MARKER_KEY:
-            self._end_round(message.offset, alert_log.decode_marker(message.value))
-            size = self.state.size + SUBSCRIPTION_COST * len(self.state)
+        self.activity = _RECOVERING if self.is_recovering else _APPLYING
+        self._deliver(message)
+        if message.key == START_KEY and not self.is_recovering:
+            for note in self.log.notes:
+                self._context.say(note)
+        elif message.key == MARKER_KEY:
+            size = self.log.state.size + SUBSCRIPTION_COST * len(self.log.state) + self.log.waiting.size
             if message.offset + 1 >= self._position.offset and self._log_bytes > max(MIN_SNAPSHOT_BYTES, size):
                 self._write_snapshot(message.offset + 1)
 
-    def _apply_changes(self, offset: int, changes: alert_log.ChangeList) -> None:
-        """Apply changes. A round can be open after a crash, and its matches must not count for another policy."""
-        self.state.update((), changes.removed)
-        self._removed.update(changes.removed)
-        for new in changes.changed:
-            if new.id in self._removed or (self.state.get(new.id) or new).policy != new.policy:
-                self._end_round(offset, None)
-                break
-        self.state.update(changes.changed)
-        self.last_change = changes.number
-
-    @no_garbage_collection()  # a round creates no cycles, and scanning its events would take half of its time
-    def _end_round(self, offset: int, marker: alert_log.Marker | None) -> None:
-        """Apply the round that ends at ``offset``, and commit its alerts (steps 1 to 3)."""
-        state, before = self.state, self._position
+    def _deliver(self, message: Message) -> None:
+        """Apply a message, and commit its alerts (steps 1 to 3)."""
+        offset, before, totals = message.offset, self._position, self.log.state.totals
         is_replay = offset < before.offset
         skipped = math.inf if is_replay else before.delivered if offset == before.offset else 0
-        evicted, suppressed = state.evicted, state.suppressed
-        if marker is not None:
-            state.set_conditions(marker.now, marker.memory_bytes)
-        results = map(state.process, merge_by_time(self._round))
-        count, size, rows, statuses = 0, 0, list[Row](), Counter[str]()
-        for firings in chain(results, () if marker is None else state.advance(marker.clock)):
-            self._check_stop()
-            first = int(min(max(skipped - count, 0), len(firings)))
-            for start in range(first, len(firings), ALERTS_AT_ONCE):
-                some = firings[start : start + ALERTS_AT_ONCE]
-                rows += (encoded := self._encode(some))
-                size += sum(len(value) for _, _, value in encoded)
-                statuses.update(firing.status for firing in some)
-                if size >= TRANSACTION_BYTES or len(rows) >= self._context.settings.job.max_matches_at_once:
-                    self._commit(rows, replace(before, offset=offset, delivered=count + start + len(some)))
-                    size, rows = 0, []
-            count += len(firings)
-        self._round.close()
-        self._round, self._removed = MessageSpool(self._context.folder), set()
-        if not is_replay:
-            if statuses or time.monotonic() > self._committed_at + IDLE_COMMIT_SECONDS:
-                self._commit(rows, replace(before, offset=offset + 1, delivered=0))
-            delay = 0.0 if marker is None else time.time() - marker.now / 1e6
-            self._context.instruments.round(statuses, state.suppressed - suppressed, state.evicted - evicted, delay)
+        count, size, rows, statuses = 0, 0, list[Row](), np.zeros(len(STATUSES), np.int64)
+        most = self._context.settings.job.max_matches_at_once
+        # A round creates no cycles, and scanning its rows would take much of its time.
+        with no_garbage_collection() if message.key in (MARKER_KEY, CHANGES_KEY) else nullcontext():
+            for firings in self.log.apply(message):
+                self._check_stop()
+                first = int(min(max(skipped - count, 0), firings.size))
+                count += first
+                for some in self._split(firings.part(first, firings.size), min(most, ALERTS_AT_ONCE)):
+                    rows += (encoded := self._encode(some))
+                    size, count = size + sum([len(value) for _, _, value in encoded]), count + some.size
+                    statuses += np.bincount(some.columns[STATUS], minlength=len(STATUSES))
+                    if size >= TRANSACTION_BYTES or len(rows) >= most:
+                        self._commit(rows, replace(before, offset=offset, delivered=count))
+                        size, rows = 0, []
+        if is_replay or not (statuses.any() or message.key == MARKER_KEY):
+            return
+        if statuses.any() or time.monotonic() > self._committed_at + IDLE_COMMIT_SECONDS:
+            self._commit(rows, replace(before, offset=offset + 1, delivered=0))
+        delay = 0.0 if self.log.marker is None else time.time() - self.log.marker.now / 1e6
+        counts = dict(zip(STATUSES, statuses.tolist(), strict=True))
+        self._context.instruments.round(counts, totals, self.log.state.totals, delay)
 
-    def _encode(self, firings: list[Firing]) -> list[Row]:
+    def _split(self, firings: Firings, most: int) -> Iterator[Firings]:
+        for part in self._encoder.split(firings) if firings.size else ():
+            yield from (part.part(start, start + most) for start in range(0, part.size, most))
+
+    def _encode(self, firings: Firings) -> list[Row]:
         while True:
             try:
-                return list(alert_rows(firings, self._context.encoding, self._context.settings.job.emit))
+                return self._encoder.encode(firings)
             except RegistryUnavailable as error:
+                self.activity = "the schema registry does not respond"
                 self._context.say(f"retrying alerts in {REGISTRY_PAUSE_SECONDS:g} s: {error}")
                 self._check_stop(REGISTRY_PAUSE_SECONDS)
                 gc.collect()  # the round has paused the collector for all threads, and an outage can be long
@@ -224,9 +224,10 @@ class AlertStage:
     def _write_snapshot(self, start: int) -> None:
         """Step 4. A snapshot that is interrupted is named by no position, so it is ignored."""
         token = uuid.uuid4().hex
-        for row in snapshot_rows(self.state, token):
+        self.activity = "it is writing a snapshot"
+        for part in snapshot_parts(self.log, token):
             self._check_stop()
-            self._output.producer.commit_rows([row])
+            self._output.producer.commit_rows(part)
             failpoints.reach("alerts.snapshot")
         # A position that is ahead by one can be inside the next round, and must not go back.
         reached = (

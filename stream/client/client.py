@@ -15,7 +15,7 @@ from confluent_kafka import Message
 
 from tocsin.index.api import conversion
 from tocsin.index.api.conversion import EventInput, JsonText
-from tocsin.index.api.results import Subscription
+from tocsin.index.api.results import Incident, Subscription
 from tocsin.index.api.tables import Table, iterate_rows
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
@@ -191,6 +191,22 @@ class Client(Closeable):
             ``job.checkpoint_dir``, where the job keeps the counts, has none on this host.
         """
         return self._counted(match_counts(self.settings, [conversion.check_id_type(id)])).get(id)
+
+    def firing(self, id: str | None = None, *, labels: Mapping[str, str] | None = None) -> list[Incident]:
+        """Return the open runs and silences, like `tocsin.Matcher.firing`, even while the job is stopped.
+
+        This recovers the job's alert state from the brokers, so it takes the time and memory of a restart.
+
+        Raises
+        ------
+        TocsinError
+            The permission Read on the alert log is missing, or the brokers do not respond.
+        """
+        from tocsin.index.api.alerting import find_incidents
+        from tocsin.stream.alerts.stored_state import read_state
+
+        chosen = id if id is None else conversion.check_id_type(id)
+        return find_incidents(read_state(self.settings), chosen, labels)
 
     def alert_count(self, id: str) -> AlertCount | None:
         """Return a policy's keys, alerts, suppressed matches and evictions, or None. It raises like `match_count`."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import heapq
+import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
@@ -30,6 +31,9 @@ def decode_dead_letter(record: Message) -> DeadLetter | None:
         value=record.value(),
         headers=tuple((name, value) for name, value in headers if not name.startswith("tocsin.")),
         truncated=TRUNCATED in texts,
+        event_timestamp=int(millis)
+        if re.fullmatch("[0-9]{1,19}", millis := texts.get("tocsin.timestamp", ""))
+        else None,
     )
 
 

@@ -15,6 +15,7 @@ from tocsin.stream.client.sender import Sender
 from tocsin.stream.client.transaction import Transactions, Write
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, merge
+from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
 
 REPLAY_HEADER = "tocsin-replay-of"
 """Holds the first position of a replayed event. Without a dot after "tocsin", it survives another rejection."""
@@ -52,6 +53,9 @@ def replay(connection: Connection, letters: Iterable[DeadLetter]) -> Replay:
             for letter in events:
                 headers = [header for header in letter.headers if header[0] != REPLAY_HEADER]
                 headers.append((REPLAY_HEADER, _first_position(letter)))
+                if ORIGINAL_TIME_HEADER not in dict(headers):
+                    millis = letter.timestamp if letter.event_timestamp is None else letter.event_timestamp
+                    headers.append((ORIGINAL_TIME_HEADER, b"%d" % millis))
                 sender.send(letter.key, letter.value, partition=letter.partition, headers=headers)
         result.sent.extend(events)
     return result

@@ -37,6 +37,8 @@ class DeadLetter(msgspec.Struct, frozen=True):
         Those of the rejected record.
     truncated
         Whether the key or the value was cut to fit the dead-letter topic.
+    event_timestamp
+        The timestamp of a rejected event, if it had one and the job recorded it, which release 0.2.0 did not.
     """
 
     reason: str
@@ -49,6 +51,7 @@ class DeadLetter(msgspec.Struct, frozen=True):
     value: bytes | None
     headers: tuple[tuple[str, bytes | None], ...] = ()
     truncated: bool = False
+    event_timestamp: int | None = None
 
     @property
     def origin(self) -> Receipt:

@@ -7,7 +7,13 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta
 
-from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES, MAX_MEMORY_BYTES, MIN_MEMORY_BYTES
+from tocsin.schemas.alerts import (
+    DEFAULT_GRACE_SECONDS,
+    DEFAULT_MEMORY_BYTES,
+    MAX_GRACE_SECONDS,
+    MAX_MEMORY_BYTES,
+    MIN_MEMORY_BYTES,
+)
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT
 from tocsin.stream.config.setting_types import (
     INT32_MAX,
@@ -191,6 +197,27 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
             "At the limit, the subscriptions that use the most lose their least recently matched keys."
         ),
     ] = DEFAULT_MEMORY_BYTES
+    alert_grace_seconds: Annotated[
+        Annotated[float, Meta(ge=0, le=MAX_GRACE_SECONDS)],
+        Meta(
+            description="Time by which an event may be delayed or out of order without being late for alert policies. "
+            "Silences are reported this much after their deadline."
+        ),
+    ] = DEFAULT_GRACE_SECONDS
+    alert_max_lag_seconds: Annotated[
+        Annotated[float, Meta(gt=0, le=MAX_GRACE_SECONDS)] | None,
+        Meta(
+            description="All events wait while the alert stage is further behind than this, which bounds the alert "
+            "log. By default they never wait."
+        ),
+    ] = None
+    alert_hide_unmatched: Annotated[
+        bool,
+        Meta(
+            description="Whether a resolved alert omits the key, body and headers of an event that matches neither the "
+            "subscription's filter nor its until."
+        ),
+    ] = False
 
 
 class Matching(msgspec.Struct, frozen=True, kw_only=True):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
-from tocsin.index.alerts.messages import Definition
+from tocsin.index.alerts.definitions import Definition
 from tocsin.index.alerts.state import AlertState
 from tocsin.index.columns.byte_rows import Int64s
 from tocsin.schemas.errors import TocsinError

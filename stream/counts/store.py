@@ -14,23 +14,26 @@ import msgspec
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.instants import EPOCH
+from tocsin.schemas.validation.policy_warnings import describe_unrelated_ends
 from tocsin.stream.config.settings import Settings
 
 FILE = "match-counts.db"
 
-ROWS_AT_ONCE = 190
+ROWS_AT_ONCE = 140
 """Rows per statement. Older versions of SQLite allow 999 parameters."""
 
 BUSY_SECONDS = 10.0
 """How long a reader waits for the writer, and the writer for readers."""
 
-SCHEMA = """
+ALERT_TABLE = "alerts (id BLOB PRIMARY KEY, keys, alerts, suppressed, evicted, late, unrelated) WITHOUT ROWID"
+
+SCHEMA = f"""
     PRAGMA journal_mode = TRUNCATE;
     PRAGMA cache_size = -16384;
     CREATE TABLE IF NOT EXISTS counts (
         id BLOB PRIMARY KEY, matches INTEGER NOT NULL, millis INTEGER NOT NULL
     ) WITHOUT ROWID;
-    CREATE TABLE IF NOT EXISTS alerts (id BLOB PRIMARY KEY, keys, alerts, suppressed, evicted) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS {ALERT_TABLE};
 """
 """A write-ahead log would need shared memory, which network file systems lack."""
 
@@ -44,13 +47,23 @@ class MatchCount(msgspec.Struct, frozen=True):
 
 
 class AlertCount(msgspec.Struct, frozen=True):
-    """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set."""
+    """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set.
+
+    ``late`` counts the events that it ignored, and ``unrelated`` the runs that were ended by an event which lacks an
+    attribute that the filter compares.
+    """
 
     id: str
     keys: int
     alerts: int
     suppressed: int
     evicted: int
+    late: int = 0
+    unrelated: int = 0
+
+    def warnings(self) -> list[str]:
+        """Describe what is probably wrong with the policy."""
+        return [describe_unrelated_ends(self.unrelated)] if self.unrelated else []
 
 
 def alert_counts(settings: Settings, ids: Iterable[str]) -> dict[str, AlertCount] | None:
@@ -107,11 +120,13 @@ class CountStore:
         """Delete the alert statistics of some ids, or of all, and then store rows with the fields of `AlertCount`."""
         with self._transaction() as db:
             if removed is None:
-                db.execute("DELETE FROM alerts")
+                db.execute("BEGIN")
+                db.execute("DROP TABLE alerts")  # release 0.2.0 had fewer columns
+                db.execute(f"CREATE TABLE {ALERT_TABLE}")
             for chunk in _chunks(removed or ()):
                 db.execute(f"DELETE FROM alerts WHERE id IN ({_placeholders('?', chunk)})", chunk)
             for chunk in _chunks(counts):
-                values = _placeholders("(?, ?, ?, ?, ?)", chunk)
+                values = _placeholders("(?, ?, ?, ?, ?, ?, ?)", chunk)
                 db.execute(f"REPLACE INTO alerts VALUES {values}", list(chain.from_iterable(chunk)))
 
     def ids_after(self, last: bytes, limit: int) -> list[bytes]:

@@ -189,7 +189,6 @@ class Job:
             await_load(prepared.progress, ends.of(topics.subscriptions), queries, self._stop, self._enter_state)
             if not settings.job.master.startswith("local"):  # takes a minute on hosts without cached kernels
                 await_workers(awake, queries, self._stop)
-            self._await_alert_state(alerts)
             compactor = later.enter_context(self._compactor())  # after the load, which merges would slow down
             self._metrics.begin_at(prepared.events_output.committed)
             queries.start(plans.events(), clients.spark_options(settings))
@@ -197,15 +196,6 @@ class Job:
             watch = self._watch(queries, compactor, prepared, ends, alerts)
             while not self._stop.wait(0.1):
                 watch.poll()
-
-    def _await_alert_state(self, alerts: AlertFeed) -> None:
-        if alerts.is_recovering():
-            self._enter_state("recovering the alert state")
-        while alerts.is_recovering():
-            alerts.check()
-            self._state.tick()
-            if self._stop.wait(0.05):
-                raise Stopping
 
     @contextmanager
     def _stop_on_error(self, queries: RunningQueries) -> Iterator[None]:

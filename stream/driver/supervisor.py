@@ -73,6 +73,7 @@ class Supervisor:
         self.prepared.events_output.keep_alive()
         if self.alerts is not None:
             self.alerts.check()
+            self.state.alert_delays = self.alerts.delays.describe()
         self.state.tick()
         self._watch_batches()
         exited = self.compactor.keep_running()

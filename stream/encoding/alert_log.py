@@ -1,57 +1,139 @@
 """The format of the alert log, the internal topic from which the alert state is derived.
 
 A *message* has a key and a value in MessagePack. It takes one or more records with that key, each of which starts with
-a byte of flags. Only one writer at a time uses a key, so the records of different messages may interleave.
+a byte of flags. Only one writer at a time uses a key, so the records of different messages may interleave. The structs
+are stored as arrays, so a new field needs a default and goes last. Times are microseconds since the epoch.
 
-=======================  ========  ==================================================================
-key                      writer    value
-=======================  ========  ==================================================================
-``events:TOPIC:NUMBER``  matching  a list of `AlertEvent`, in the order of that partition
-``changes``              driver    `ChangeList`
-``marker``               driver    `Marker`
-``snapshot:TOKEN``       stage     an array's name and some of its bytes; an empty name ends the snapshot
-=======================  ========  ==================================================================
+==============================  ========  ==================================================================
+key                             writer    value
+==============================  ========  ==================================================================
+``start``                       driver    `Start`
+``changes``                     driver    `ChangeList`
+``matches:TOPIC:NUMBER:SHARD``  matching  `Matches`, in the order of that partition
+``marker``                      driver    `Marker`
+``position``                    stage     `tocsin.stream.alerts.position.Position`, in JSON
+``snapshot:TOKEN``              stage     a name and some bytes; an empty name ends the snapshot
+``events:TOPIC:NUMBER``         0.2.0     see `tocsin.index.alerts.upgrade`
+==============================  ========  ==================================================================
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from itertools import groupby
+from collections.abc import Iterator
+from typing import NamedTuple
 
 import msgspec
 
-from tocsin.index.alerts.messages import AlertEvent, Definition
+from tocsin.index.alerts.definitions import Definition
+from tocsin.index.alerts.layout import FIRST_RULES
+from tocsin.stream.common.offsets import Offsets
 
-EVENTS_PREFIX, CHANGES_KEY, MARKER_KEY, SNAPSHOT_PREFIX = b"events:", b"changes", b"marker", b"snapshot:"
+START_KEY, CHANGES_KEY, MARKER_KEY, POSITION_KEY = b"start", b"changes", b"marker", b"position"
+MATCHES_PREFIX, SNAPSHOT_PREFIX, OLD_EVENTS_PREFIX = b"matches:", b"snapshot:", b"events:"
 
 MAX_AHEAD = 300_000_000
 """A timestamp that is more microseconds ahead than this is replaced, or it could silence a key for a long time."""
 
-MESSAGE_BYTES = 250_000
-"""The stage holds one decoded message of every partition while it merges them."""
-
 _FIRST, _LAST = 1, 2
-_encode = msgspec.msgpack.Encoder().encode
+
+
+class Message(NamedTuple):
+    """A message of the log, and the offset of its last record."""
+
+    offset: int
+    key: bytes
+    value: bytes
+
+
+class Start(msgspec.Struct, frozen=True, array_like=True):
+    """The start of a run of the job, with a random token, its time, and the offsets at which its events begin.
+
+    The run's first change lists have all subscriptions, so that it can write them before it knows the state.
+    """
+
+    run: str
+    now: int
+    grace: int
+    offsets: dict[str, Offsets]
 
 
 class ChangeList(msgspec.Struct, frozen=True, array_like=True):
-    """Subscriptions with policies that are new, edited or removed. ``number`` increases within a run of the job."""
+    """Subscriptions with policies that are new, edited or removed.
+
+    Attributes
+    ----------
+    number
+        Increases within a run of the job.
+    now
+        The driver's time, or None if release 0.2.0 wrote the list.
+    completes
+        Whether the run has now listed all subscriptions. Those that it has not listed are removed.
+    """
 
     number: int
     changed: list[Definition]
     removed: list[bytes]
+    now: int | None = None
+    completes: bool = False
+
+
+class Matches(msgspec.Struct, frozen=True, array_like=True):
+    """Consecutive records of a partition, as one shard has matched them. A message is written even if none concern it.
+
+    Attributes
+    ----------
+    end
+        The offset after the last record.
+    earliest, reached
+        The earliest time of all records, and the time that the partition has reached with them.
+    first
+        The ``ORDER`` of the first event in ``batch``.
+    batch
+        An encoded `tocsin.index.alerts.batch.AlertBatch`, or empty.
+    """
+
+    topic: str
+    partition: int
+    shard: int
+    end: int
+    earliest: int
+    reached: int
+    first: int = 0
+    batch: bytes = b""
+
+    @property
+    def key(self) -> bytes:
+        """The key of the message."""
+        return b"%b%b:%d:%d" % (MATCHES_PREFIX, self.topic.encode(), self.partition, self.shard)
 
 
 class Marker(msgspec.Struct, frozen=True, array_like=True):
-    """The end of a round: the clock after it and the driver's time, both in microseconds, and the memory limit."""
+    """The end of a round, with everything that its alerts depend on besides the earlier messages.
+
+    Attributes
+    ----------
+    clock, now
+        The clock after the round, and the driver's time.
+    memory_bytes, rules, grace
+        The memory limit, the version of the rules, and the grace period.
+    unread
+        The topic and number of each partition that has a backlog.
+    offsets
+        The offsets below which the events are committed.
+    """
 
     clock: int
     now: int
     memory_bytes: int
+    rules: int = FIRST_RULES
+    grace: int | None = None
+    unread: list[tuple[str, int]] = []
+    offsets: dict[str, Offsets] = {}
 
 
-decode_events = msgspec.msgpack.Decoder(list[AlertEvent]).decode
+decode_start = msgspec.msgpack.Decoder(Start).decode
 decode_changes = msgspec.msgpack.Decoder(ChangeList).decode
+decode_matches = msgspec.msgpack.Decoder(Matches).decode
 decode_marker = msgspec.msgpack.Decoder(Marker).decode
 decode_snapshot_piece = msgspec.msgpack.Decoder(tuple[str, bytes]).decode
 
@@ -59,19 +141,6 @@ decode_snapshot_piece = msgspec.msgpack.Decoder(tuple[str, bytes]).decode
 def alert_time(timestamp: int | None, now: int) -> int:
     """Return the time that policies use for an event with this timestamp. All three are in microseconds."""
     return now if timestamp is None or timestamp > now + MAX_AHEAD else timestamp
-
-
-def event_messages(events: Iterable[AlertEvent]) -> Iterator[tuple[bytes, bytes]]:
-    """Yield the key and value of each message for some events, which are in the order of their partitions."""
-    for (topic, partition), own in groupby(events, lambda event: event.origin[:2]):
-        key, held, size = b"%b%b:%d" % (EVENTS_PREFIX, topic.encode(), partition), [], 0
-        for event in map(_encode, own):
-            held.append(msgspec.Raw(event))
-            if (size := size + len(event)) >= MESSAGE_BYTES:
-                yield key, _encode(held)
-                held, size = [], 0
-        if held:
-            yield key, _encode(held)
 
 
 def split_message(value: bytes, record_bytes: int) -> Iterator[bytes]:

@@ -65,7 +65,9 @@ def _labels(matches: MatchColumns) -> Lookup:
 
 
 def _bodies(events: EventColumns, event: npt.NDArray[np.int32]) -> Column:
-    return NULL if events.bodies is None else Lookup(join(PRESENT, _sized(events.bodies)), event)
+    if events.bodies is None:
+        return NULL
+    return Lookup(join(*_optional(_sized(events.bodies), np.diff(events.bodies.offsets) > 0)), event)
 
 
 def _optional(values: ByteRows, present: npt.NDArray[np.bool_]) -> list[Column]:

@@ -22,15 +22,18 @@ class EventColumns(NamedTuple):
     references
         From `ColumnFormat.references`.
     bodies
-        The events as JSON, if the job includes them.
+        The events as JSON, if the job includes them. An empty row stands for none.
     headers
         The headers to copy, as lists of pairs in MessagePack, if the job copies any.
+    alerts
+        The field ``alert`` as JSON, if these are alerts in that format.
     """
 
     keys: pa.BinaryArray
     references: ByteRows
     bodies: ByteRows | None
     headers: ByteRows | None
+    alerts: ByteRows | None = None
 
 
 class MatchColumns(NamedTuple):

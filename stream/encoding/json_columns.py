@@ -16,7 +16,7 @@ from tocsin.index.segments.segment import NO_LABELS
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.schemas.values import SCORE_SCALE
 from tocsin.stream.common.arrow_columns import distinct_numbers, from_arrow, run_bounds
-from tocsin.stream.encoding.columns import ListLayout, MatchColumns
+from tocsin.stream.encoding.columns import EventColumns, ListLayout, MatchColumns
 
 _encode = msgspec.json.Encoder().encode
 
@@ -49,9 +49,10 @@ class JsonColumns:
             _scores(matches.score, b',"rank":'),
             Lookup(ranks, matches.rank - lowest),
             Lookup(join(b',"event":', events.references, b',"labels":'), matches.event),
-            _labels(matches, b"}" if events.bodies is None else b',"event_body":'),
         ]
-        return columns if events.bodies is None else [*columns, Lookup(events.bodies, matches.event), b"}"]
+        if last := _last_fields(events, matches.event):
+            return [*columns, _labels(matches, b""), *last, b"}"]
+        return [*columns, _labels(matches, b"}")]
 
     def per_event(self, matches: MatchColumns, bounds: Int64s) -> ListLayout:
         """Describe records that list matches."""
@@ -61,8 +62,17 @@ class JsonColumns:
         return ListLayout(
             [Lookup(join(b'{"event":', events.references, b',"matches":['), event)],
             [where(follows, b","), _openings(matches), _scores(matches.score, b',"labels":'), _labels(matches, b"}")],
-            [b"]}" if events.bodies is None else Lookup(join(b'],"event_body":', events.bodies, b"}"), event)],
+            [b"]", *last, b"}"] if (last := _last_fields(events, event)) else [b"]}"],
         )
+
+
+def _last_fields(events: EventColumns, event: npt.NDArray[np.int32]) -> list[Column]:
+    """Return the optional fields that end a notification."""
+    columns: list[Column] = []
+    for name, values in ((b',"event_body":', events.bodies), (b',"alert":', events.alerts)):
+        if values is not None:
+            columns += [where((np.diff(values.offsets) > 0)[event], name), Lookup(values, event)]
+    return columns
 
 
 def _openings(matches: MatchColumns) -> Lookup:

@@ -7,6 +7,7 @@ from typing import get_args
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
+from tocsin.index.alerts.state import Totals
 from tocsin.schemas.records import AlertStatus
 from tocsin.stream.commit.output import CommitResult
 
@@ -23,6 +24,20 @@ class AlertInstruments:
         self._evictions = Counter(
             "tocsin_alert_evictions", "Alert keys that were evicted at the memory limit.", registry=registry
         )
+        self._late = Counter("tocsin_alert_late", "Late events that an alert policy ignored.", registry=registry)
+        self._waiting = Gauge(
+            "tocsin_alert_waiting_bytes", "Logged matches that wait for the watermark.", registry=registry
+        )
+        self._lag = Gauge(
+            "tocsin_alert_lag_seconds",
+            "Age of the oldest round that the alert stage has not applied.",
+            registry=registry,
+        )
+        self._held = Gauge(
+            "tocsin_alert_clock_held_seconds",
+            "Time for which unread events have held the alert clock.",
+            registry=registry,
+        )
         self._keys = Gauge("tocsin_alert_keys", "Keys that the alert policies remember.", registry=registry)
         self._bytes = Gauge("tocsin_alert_state_bytes", "Size of the alert state.", registry=registry)
         self._delay = Gauge(
@@ -33,15 +48,22 @@ class AlertInstruments:
         for status in get_args(AlertStatus):
             self._alerts.labels(status)
 
-    def round(self, statuses: Mapping[str, int], suppressed: int, evicted: int, delay: float) -> None:
+    def round(self, statuses: Mapping[AlertStatus, int], before: Totals, after: Totals, delay: float) -> None:
         """Count a round whose alerts have been committed."""
         for status, count in statuses.items():
             self._alerts.labels(status).inc(count)
-        self._suppressed.inc(suppressed)
-        self._evictions.inc(evicted)
+        self._suppressed.inc(after.suppressed - before.suppressed)
+        self._evictions.inc(after.evicted - before.evicted)
+        self._late.inc(after.late - before.late)
         self._delay.set(max(delay, 0.0))
 
-    def state(self, keys: int, size: int) -> None:
-        """Set the size of the state."""
+    def state(self, keys: int, size: int, waiting: int) -> None:
+        """Set the size of the state, and that of the waiting events."""
         self._keys.set(keys)
         self._bytes.set(size)
+        self._waiting.set(waiting)
+
+    def delays(self, stage_seconds: float, clock_seconds: float) -> None:
+        """Set the stage's lag, and the time for which the clock has been held."""
+        self._lag.set(stage_seconds)
+        self._held.set(clock_seconds)

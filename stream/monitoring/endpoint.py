@@ -36,6 +36,8 @@ class Health(msgspec.Struct, frozen=True):
         Whether the main loop and the micro-batches make progress, and whether events are being matched.
     stalled_seconds
         The longest time for which a running micro-batch has made no progress.
+    alert_delays
+        A sentence for each noticeable delay of the alerts, with its cause.
     """
 
     job: str
@@ -45,6 +47,7 @@ class Health(msgspec.Struct, frozen=True):
     alive: bool
     ready: bool
     stalled_seconds: float = 0.0
+    alert_delays: list[str] = []
 
 
 class JobState:
@@ -52,6 +55,7 @@ class JobState:
 
     def __init__(self, job: str, version: str, instruments: Instruments, stall_seconds: float = STUCK_SECONDS) -> None:
         self.stalls = StallDetector(stall_seconds, instruments)
+        self.alert_delays: list[str] = []
         self._job = job
         self._version = version
         self._instruments = instruments
@@ -75,7 +79,8 @@ class JobState:
         problem = self.stalls.problem() if idle < STUCK_SECONDS else f"stalled for {idle:.0f} s"
         alive = not self._ready or problem is None
         state = self._state if alive else f"{self._state}; {problem}"
-        return Health(self._job, os.getpid(), self._version, state, alive, alive and self._ready, self.stalls.seconds())
+        identity = self._job, os.getpid(), self._version
+        return Health(*identity, state, alive, alive and self._ready, self.stalls.seconds(), self.alert_delays)
 
 
 class Response(NamedTuple):

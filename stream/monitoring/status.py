@@ -88,6 +88,7 @@ class _KeywordFields(msgspec.Struct, kw_only=True):
     """Fields of `Status` that come last, so that the fields of its subclasses keep their positions."""
 
     subscription_lag: int | None = None
+    alert_delays: list[str] = []
 
 
 class Status(_KeywordFields):
@@ -129,7 +130,7 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
     status = Status(settings.job.name, held is not None or health is not None, False, "not running", held, url)
     if health is not None:
         status.job, status.alive, status.ready, status.state = health.job, health.alive, health.ready, health.state
-        status.stalled_seconds = health.stalled_seconds
+        status.stalled_seconds, status.alert_delays = health.stalled_seconds, health.alert_delays
         status.rates = _rates(url) if url is not None else None
     elif endpoint is not None and held is None:
         status.state = f"no job answers at {endpoint}"

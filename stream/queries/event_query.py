@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from time import perf_counter_ns
@@ -41,7 +41,7 @@ class EventBatches(QueryBatches):
     then reads the end of the subscriptions topic and waits until that is indexed. It pins the latest version to the
     micro-batch's number, so that all of its tasks can open that version. A replay after a restart pins again.
 
-    Without ``tasks``, the driver commits all output. Without ``size``, the limit on a micro-batch is fixed. Without
+    Without ``tasks``, the driver commits all output. Without ``size``, a micro-batch has a fixed ``limit``. Without
     ``wait_limit``, events wait for as long as indexing makes progress.
     """
 
@@ -55,6 +55,7 @@ class EventBatches(QueryBatches):
     alerts: AlertFeed | None = None
     findings: FindingLog | None = None
     wait_limit: WaitLimit | None = None
+    limit: int | None = None
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Match and commit one micro-batch; safe to run again. The numbers are the steps of ``docs/delivery.md``."""
@@ -65,7 +66,7 @@ class EventBatches(QueryBatches):
             return
         events = distance(self.output.committed, end)
 
-        with nullcontext() if self.alerts is None else self.alerts.round():
+        with self._alert_round(events):
             # 3. Wait for the index, pin its latest version, and write its changed policies to the alert log.
             version = self._pinned_version(batch)
             failpoints.reach("events.pinned")
@@ -108,6 +109,14 @@ class EventBatches(QueryBatches):
                     version = self._complete_version(partial(latest_since, self.task.index))
                     self.alerts.record_changes(version)
                     self.alerts.end_round()
+
+    def _alert_round(self, events: int) -> AbstractContextManager[None]:
+        """Wait for a stage that is too far behind. Spark rounds each partition's share of the limit, hence the half."""
+        if self.alerts is None:
+            return nullcontext()
+        self.alerts.await_stage()
+        limit = self.limit if self.size is None else self.size.limit
+        return self.alerts.round(is_full=limit is None or 2 * events >= limit)
 
     def _match_and_commit(self, passes: MatchPasses) -> tuple[Rows, CommitResult]:
         """Return rows that include the micro-batch's summary, and the result of its commit."""

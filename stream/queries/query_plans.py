@@ -176,6 +176,7 @@ class QueryPlans:
             shards=job.shards,
             encoding=notification_encoding(self.settings),
             ratify=job.ratify,
+            hides_unmatched=job.alert_hide_unmatched,
         )
         if self._wait_limit is not None:
             self._wait_limit.activate()
@@ -195,6 +196,7 @@ class QueryPlans:
             barrier=self._barrier,
             wait_limit=self._wait_limit,
             alerts=self.alerts,
+            limit=job.max_events_per_batch,
             findings=FindingLog(self.settings, self.say),
         )
         if self.alerts is not None:

@@ -218,9 +218,8 @@ class _Records:
 
     def _dead_letter(self, row: int, error: ValidationError) -> DeadLetter:
         key, partition, offset = (self._batch.column(name)[row].as_py() for name in ("key", "partition", "offset"))
-        return DeadLetter(
-            key, self._value(row), error.code, str(error), self._task.topic, partition, offset, self.headers[row]
-        )
+        origin = self._task.topic, partition, offset, self.headers[row], int(self.millis[row])
+        return DeadLetter(key, self._value(row), error.code, str(error), *origin)
 
 
 def _event_time(millis: int) -> int | None:

@@ -39,6 +39,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     committed: Offsets = {}
     encoding: Encoding = Encoding()
     ratify: bool = False
+    hides_unmatched: bool = False
 
     @property
     def encoder(self) -> NotificationEncoder:

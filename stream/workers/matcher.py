@@ -9,14 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import cache
-from time import perf_counter_ns, time_ns
+from itertools import pairwise
+from time import perf_counter_ns
 
+import msgspec
 import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
 from tocsin.index.alerts.matching import match_policies
-from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.decoding.projection import projection_of
 from tocsin.index.engines import engine_named
@@ -28,9 +29,10 @@ from tocsin.index.segments.shards import Shard
 from tocsin.index.tools.ratify import BlockResult
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
+from tocsin.stream.common.arrow_columns import run_bounds
 from tocsin.stream.counts.tally import MatchTally
-from tocsin.stream.encoding.alert_log import alert_time
 from tocsin.stream.workers import rows, spool
+from tocsin.stream.workers.alert_messages import Finished, MessageWriter, records_that_fit
 from tocsin.stream.workers.entries import LAST_MILLIS
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, decode_batch
 from tocsin.stream.workers.match_task import MatchedBlock, MatchTask, Record
@@ -39,7 +41,6 @@ from tocsin.stream.workers.notifications import (
     EncodedEvent,
     encode_notifications,
     event_parts,
-    event_payloads,
 )
 from tocsin.stream.workers.ratifier import Answered, ratifier
 
@@ -88,8 +89,9 @@ def run_batches(run: MatchRun, batches: Iterator[pa.RecordBatch]) -> Iterator[pa
         pending = _not_committed(run.task, batch)
         millis = pending.column("millis").to_numpy()
         run.millis.append(millis[(millis >= 0) & (millis <= LAST_MILLIS)])  # others would distort the latency
-        yield from _match_slices(run, snapshot, pending)
-        yield from run.marks(pending, always=True)
+        for records in [pending] if snapshot.with_policies is None else _by_partition(pending):
+            yield from _match_slices(run, snapshot, records)
+            yield from run.marks(records, always=True)
 
 
 @cache
@@ -116,6 +118,7 @@ class MatchRun:
     events_at_once: int = EVENTS_PER_BLOCK
     tally: MatchTally = field(default_factory=MatchTally)
     findings: list[rows.Finding] = field(default_factory=list)
+    message: MessageWriter | None = None
 
     def answer(self, matched: MatchedBlock) -> Iterator[pa.RecordBatch]:
         """Yield the notifications and dead letters of one block, and count them."""
@@ -126,15 +129,29 @@ class MatchRun:
         self.counts.matches += len(matched.found.event)
         self.counts.dead_letters += len(matched.letters)
 
-    def report(self, events: list[AlertEvent]) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of one block for the alert log."""
-        return rows.alert_log_rows(events, self.counts, self.tally)
+    def report(self, finished: Finished) -> pa.RecordBatch:
+        """Return the row of a message for the alert log."""
+        return rows.record_batch(
+            rows.Kind.ALERT_LOG, [finished.message.key], [msgspec.msgpack.encode(finished.message)]
+        )
+
+    def end_message(self, is_due: bool) -> Iterator[pa.RecordBatch]:
+        """Yield the open message for the alert log if it is due or full, and count its matches."""
+        if self.message is not None and (is_due or self.message.is_full):
+            started, finished, self.message = perf_counter_ns(), self.message.finish(), None
+            if len(finished.ids):
+                self.tally.add(finished.ids, finished.matches)
+                self.counts.matches += int(finished.matches.sum())
+                self.marked += int(finished.matches.sum())  # they take no rows, so they bring no boundary nearer
+            row = self.report(finished)
+            self.counts.encode_ns += perf_counter_ns() - started
+            yield row
 
     def marks(self, batch: pa.RecordBatch, always: bool = False) -> Iterator[pa.RecordBatch]:
         """Yield a commit boundary after ``batch``, if ``always`` is set or enough matches have accumulated."""
-        if batch.num_rows and (
-            always or self.counts.matches - self.marked > self.task.matches_at_once / BOUNDARIES_PER_LIMIT
-        ):
+        is_due = always or self.counts.matches - self.marked > self.task.matches_at_once / BOUNDARIES_PER_LIMIT
+        yield from self.end_message(is_due)
+        if batch.num_rows and is_due:
             self.marked = self.counts.matches
             partitions, offsets = batch.column("partition").to_numpy(), batch.column("offset").to_numpy()
             last = np.flatnonzero(np.diff(partitions, append=-1))  # of each run of one partition
@@ -149,6 +166,12 @@ def _not_committed(task: MatchTask, batch: pa.RecordBatch) -> pa.RecordBatch:
     return batch if pending.all() else batch.filter(pa.array(pending))
 
 
+def _by_partition(batch: pa.RecordBatch) -> list[pa.RecordBatch]:
+    """Return the runs of records that have the same partition. A task of Spark has only one."""
+    bounds = run_bounds(batch.column("partition").to_numpy()).tolist() if batch.num_rows else []
+    return [batch.slice(start, stop - start) for start, stop in pairwise(bounds)]
+
+
 def decode_block(task: MatchTask, snapshot: Snapshot, records: pa.RecordBatch) -> EventBatch:
     """Decode the attributes that a snapshot's subscriptions use; raises like `decode_batch`."""
     metadata = any(needs_metadata(live.segment.file.notes) for live in snapshot.segments)
@@ -158,7 +181,7 @@ def decode_block(task: MatchTask, snapshot: Snapshot, records: pa.RecordBatch) -
 def match_block(snapshot: Snapshot, block: EventBlock, most: int | None = None) -> BlockResult:
     """Match the subscriptions without and with alert policies; raises like `Snapshot.match`."""
     found, alerting = snapshot.without_policies.match(block, most), snapshot.with_policies
-    return BlockResult(snapshot, found, {} if alerting is None else match_policies(alerting, block, most))
+    return BlockResult(snapshot, found, None if alerting is None else match_policies(alerting, block, most))
 
 
 def _match_slices(run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
@@ -175,9 +198,11 @@ def _match_parts(
     run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch, decoded: EventBatch
 ) -> Iterator[pa.RecordBatch]:
     """Match a decoded block in parts, halving their size for the rest of the task if there are too many matches."""
-    start, counts, plain = 0, run.counts, snapshot.without_policies
+    start, counts, plain, alerting = 0, run.counts, snapshot.without_policies, snapshot.with_policies
     while start < batch.num_rows:
         stop = min(start + run.events_at_once, batch.num_rows)
+        if alerting is not None:
+            stop = start + records_that_fit(batch.slice(start, stop - start))
         started = perf_counter_ns()
         part = decoded.part(start, stop)
         try:
@@ -192,26 +217,14 @@ def _match_parts(
         found, letters = result.found, list(part.letters.values())
         block = MatchedBlock(plain, found, part.block, part.records, part.events, letters, part.copied, part.valid)
         yield from run.answer(block)
-        if result.for_policies:
-            yield from run.report(_complete_events(run.task, block, result.for_policies))
+        records = batch.slice(start, stop - start)
+        if alerting is not None and result.for_policies is not None:
+            run.message = run.message or MessageWriter(run.task, alerting, run.shard)
+            run.message.add(records, part.rows - start, block, result.for_policies)
         counts.records += stop - start
         counts.match_ns += matched - started
         counts.encode_ns += perf_counter_ns() - matched
-        records = batch.slice(start, stop - start)
         if run.task.ratify:
             ratifier().check(run.task, run.shard, Answered(records, part.rows - start, result), counts, run.findings)
         yield from run.marks(records)
         start = stop
-
-
-def _complete_events(task: MatchTask, matched: MatchedBlock, events: dict[int, AlertEvent]) -> list[AlertEvent]:
-    """Add what notifications cite to the events of a block, which are given by row, and settle their times."""
-    assert matched.batch is not None
-    chosen, now = np.array(list(events), np.int32), time_ns() // 1000
-    records = matched.batch.select(["partition", "offset", "key"]).take(chosen)
-    payloads = ([None] * len(events) if column is None else column for column in event_payloads(task, matched, chosen))
-    columns = zip(events.values(), *(column.to_pylist() for column in records.columns), *payloads, strict=True)
-    for event, partition, offset, key, body, headers in columns:
-        event.origin, event.body, event.headers = (task.topic, partition, offset, key), body, headers
-        event.time = alert_time(event.timestamp, now)
-    return list(events.values())

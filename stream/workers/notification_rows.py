@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Protocol
 
 import msgspec
 import numpy as np
@@ -10,11 +11,11 @@ import pyarrow as pa
 
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.columns.joined_rows import Column, Lookup, as_lookups, join, join_measured, joined_lengths
+from tocsin.schemas.codecs.avro_notification import Emit
 from tocsin.stream.common.arrow_columns import Int32s, distinct_rows, from_arrow, run_bounds, to_arrow
 from tocsin.stream.encoding.columns import MatchColumns
 from tocsin.stream.workers import rows
-from tocsin.stream.workers.encoding import column_format, schema_prefix
-from tocsin.stream.workers.match_task import MatchTask
+from tocsin.stream.workers.encoding import Encoding, column_format, schema_prefix
 from tocsin.stream.workers.pieces import pieces
 from tocsin.stream.workers.rows import Kind
 
@@ -22,7 +23,19 @@ _PAIR, _TRIPLE, _EMPTY_LIST, _BYTES = b"\x92", b"\x93", b"\x90", 0xC6
 """MessagePack's markers for short arrays, and for bytes with a 32-bit length."""
 
 
-def notification_rows(task: MatchTask, matches: MatchColumns) -> Iterator[pa.RecordBatch]:
+class Output(Protocol):
+    """The form of the notifications, as a matching task or the alert stage has it."""
+
+    @property
+    def encoding(self) -> Encoding:
+        """Their encoding."""
+
+    @property
+    def emit(self) -> Emit:
+        """Whether a record has one match or all of an event."""
+
+
+def notification_rows(task: Output, matches: MatchColumns) -> Iterator[pa.RecordBatch]:
     """Yield the notifications of one or more matches. If the job emits per event, no event may be incomplete.
 
     A record per match is keyed by the subscription id. A record per event has the event's key, and an event has one
@@ -81,7 +94,7 @@ def _starting_within(limit: int, lengths: Int64s, bounds: Int64s) -> Int64s:
     return np.flatnonzero(starts - np.repeat(starts[bounds[:-1]], np.diff(bounds)) <= limit)
 
 
-def _topics(task: MatchTask, matches: MatchColumns) -> tuple[list[str], Int32s]:
+def _topics(task: Output, matches: MatchColumns) -> tuple[list[str], Int32s]:
     """Return the sorted names of the matches' topics, with "" for the default, and each match's index among them."""
     if matches.fields.topics is None:
         return [""], np.zeros(len(matches.event), np.int32)
@@ -92,7 +105,7 @@ def _topics(task: MatchTask, matches: MatchColumns) -> tuple[list[str], Int32s]:
 
 
 def _leading(
-    task: MatchTask, topics: list[str], topic: Int32s, headers: ByteRows | None, event: Int32s, sizes: Int64s
+    task: Output, topics: list[str], topic: Int32s, headers: ByteRows | None, event: Int32s, sizes: Int64s
 ) -> tuple[int, list[Column]]:
     """Return the kind of the rows, and what precedes each record's value: its topic, headers and registry prefix."""
     prefixes: list[Column] = []
@@ -102,13 +115,14 @@ def _leading(
     copied: Column = _EMPTY_LIST if headers is None else Lookup(headers, event)
     if topics != [""]:
         names = ByteRows.of([_TRIPLE + msgspec.msgpack.encode(name) for name in topics])
-        return Kind.NOTIFICATION_WITH_TOPIC, [Lookup(names, topic), copied, _bytes_markers(sizes), *prefixes]
+        return Kind.NOTIFICATION_WITH_TOPIC, [Lookup(names, topic), copied, bytes_markers(sizes), *prefixes]
     if headers is not None:
-        return Kind.NOTIFICATION_WITH_HEADERS, [_PAIR, copied, _bytes_markers(sizes), *prefixes]
+        return Kind.NOTIFICATION_WITH_HEADERS, [_PAIR, copied, bytes_markers(sizes), *prefixes]
     return Kind.NOTIFICATION, prefixes
 
 
-def _bytes_markers(sizes: Int64s) -> ByteRows:
+def bytes_markers(sizes: Int64s) -> ByteRows:
+    """Return what precedes byte strings of these sizes in MessagePack."""
     markers = np.empty(len(sizes), [("marker", "u1"), ("size", ">u4")])
     markers["marker"], markers["size"] = _BYTES, sizes
     return ByteRows(markers.view(np.uint8), np.arange(0, markers.nbytes + 1, markers.itemsize))

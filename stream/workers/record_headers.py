@@ -29,6 +29,9 @@ KEY, HEADERS, TOPIC = METADATA
 NEVER_COPIED = (SCHEMA_HEADER, "__key_schema_id", ALERT_HEADER)
 """A consumer would read the notification with the event's schema, or take it for an alert."""
 
+ORIGINAL_TIME_HEADER = "tocsin-replay-timestamp"
+"""Holds the first timestamp of a replayed event, in milliseconds. Alert policies use it as the event's time."""
+
 STRUCTURED_DATA = (b"json", b"avro", b"proto")
 """Parts of the content types that the job can decode."""
 
@@ -82,6 +85,20 @@ class BatchHeaders:
     def _counts(self) -> Sequence[int]:
         counts: Sequence[int] = self._column.value_lengths().fill_null(0).to_numpy()
         return counts
+
+
+def original_timestamps(batch: pa.RecordBatch) -> dict[int, int]:
+    """Return the `ORIGINAL_TIME_HEADER` by row, for the records that have a valid one."""
+    given = batch.column("headers") if "headers" in batch.schema.names else pa.nulls(0)
+    if given.null_count == len(given):
+        return {}
+    if (
+        given.type in (pa.string(), pa.large_string())
+        and not pc.any(pc.match_substring(given, ORIGINAL_TIME_HEADER)).as_py()
+    ):
+        return {}
+    values = BatchHeaders(batch).values_of(ORIGINAL_TIME_HEADER).items()
+    return {row: int(value) for row, value in values if value and value.isdigit() and len(value) < 16}
 
 
 def metadata_fields(topic: str, key: bytes | None, headers: Headers) -> dict[str, Any]:

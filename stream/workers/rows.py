@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
-from itertools import chain
 from typing import Any
 
 import msgspec
@@ -14,14 +12,11 @@ import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from tocsin.index.alerts.messages import AlertEvent
-from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.schemas.codecs.avro_schemas import RegistryUnavailable
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.counts.tally import MatchTally
-from tocsin.stream.encoding.alert_log import event_messages
 
 
 class Kind(IntEnum):
@@ -58,7 +53,7 @@ class Kind(IntEnum):
     MATCH_COUNTS = 21
     """value: the task's matches by subscription, from `MatchTally.take_encoded`."""
     ALERT_LOG = 22
-    """key and value of a message of `tocsin.stream.encoding.alert_log`."""
+    """key and value of a message of `tocsin.stream.encoding.alert_log`. From a shard, score: its last offset."""
     FINDING = 23
     """value: a `Finding` in MessagePack."""
     OVERFLOW = 97
@@ -71,8 +66,6 @@ class Kind(IntEnum):
     """From a shard. key: an event's key; value: its `EventHead` in MessagePack. Every shard with a match writes one."""
     CANDIDATE = 101
     """From a shard. score, key, value, topic: a match's fixed-point score, id, labels and topic."""
-    ALERT_EVENT = 102
-    """From a shard. value: an `AlertEvent` in MessagePack, with that shard's matches."""
 
 
 globals().update(Kind.__members__)  # earlier releases had these names in the module
@@ -189,16 +182,6 @@ def tally_rows(tally: MatchTally) -> Iterator[pa.RecordBatch]:
     """Yield the row of a task's matches by subscription, unless it had none."""
     if (encoded := tally.take_encoded()) is not None:
         yield record_batch(Kind.MATCH_COUNTS, [None], [encoded])
-
-
-def alert_log_rows(events: Sequence[AlertEvent], counts: Counts, tally: MatchTally) -> Iterator[pa.RecordBatch]:
-    """Yield the alert log's messages for some events, and count their matches."""
-    matches = Counter(chain.from_iterable(group.ids for event in events for group in event.groups))
-    if matches:
-        counts.matches += matches.total()
-        tally.add(ByteRows.of(list(matches)), np.fromiter(matches.values(), np.int64, len(matches)))
-    for key, message in event_messages(events):
-        yield record_batch(Kind.ALERT_LOG, [key], [message])
 
 
 def timestamp_counts(milliseconds: npt.NDArray[np.int64]) -> list[tuple[int, int]]:

@@ -14,7 +14,6 @@ import msgspec
 import numpy as np
 import pyarrow as pa
 
-from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.errors import TocsinError
@@ -22,6 +21,7 @@ from tocsin.schemas.functions.texts import set_analyser
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.common.arrow_columns import Int32s, to_arrow
 from tocsin.stream.workers import rows
+from tocsin.stream.workers.alert_messages import Finished
 from tocsin.stream.workers.matcher import MatchedBlock, MatchRun, MatchTask, run_batches
 from tocsin.stream.workers.notifications import event_columns, matching_events
 from tocsin.stream.workers.pieces import pieces
@@ -86,6 +86,7 @@ def shard_candidates(task: MatchTask, shard: Shard, batches: Iterator[pa.RecordB
     else:
         run.finish()
         yield from map(_eventless, rows.summary(run.counts, run.millis, run.findings))
+        yield from map(_eventless, rows.tally_rows(run.tally))
 
 
 @dataclass
@@ -102,17 +103,14 @@ class ShardRun(MatchRun):
         if matched.letters:
             yield _dead_letters(matched.letters)
 
-    def report(self, events: list[AlertEvent]) -> Iterator[pa.RecordBatch]:
-        """Yield a row for each event, which the merge stage joins with those of the other shards."""
-        places, offsets = np.array([event.origin[1:3] for event in events], np.int64).T.copy()
-        values = list(map(msgspec.msgpack.encode, events))
-        for start, stop in pieces(np.fromiter(map(len, values), np.int64, len(values))):
-            batch = rows.record_batch(Kind.ALERT_EVENT, [None] * (stop - start), values[start:stop])
-            yield _to_shuffle_rows(batch, places[start:stop].astype(np.int32), offsets[start:stop])
+    def report(self, finished: Finished) -> pa.RecordBatch:
+        """Return the message at its first offset, so that the merge stage sets no commit boundary inside it."""
+        place, last = np.array([finished.message.partition], np.int32), np.array([finished.message.end - 1])
+        return _to_shuffle_rows(super().report(finished), place, np.array([finished.start]), last)
 
     def marks(self, batch: pa.RecordBatch, always: bool = False) -> Iterator[pa.RecordBatch]:
-        """Yield nothing: the merge stage sets the commit boundaries."""
-        yield from ()
+        """Yield no boundary: the merge stage sets them."""
+        return self.end_message(always)
 
     def finish(self) -> None:
         """Clear the record count and timestamps unless this is shard 0, so that they are reported once."""

@@ -11,7 +11,6 @@ import msgspec
 import numpy as np
 import pyarrow as pa
 
-from tocsin.index.alerts.messages import AlertEvent
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.slices import slice_indices
 from tocsin.index.segments.segment import MatchFields
@@ -20,13 +19,13 @@ from tocsin.stream.common.arrow_columns import distinct_rows, from_arrow, last_r
 from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.encoding.columns import EventColumns, MatchColumns
 from tocsin.stream.workers import rows, spool
+from tocsin.stream.workers.alert_messages import without_events
 from tocsin.stream.workers.matcher import BOUNDARIES_PER_LIMIT, MatchTask
 from tocsin.stream.workers.notification_rows import notification_rows
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.shard_candidates import LAST, EventHead
 
 _head_decoder = msgspec.msgpack.Decoder(EventHead)
-_alert_event_decoder = msgspec.msgpack.Decoder(AlertEvent)
 
 
 def merge_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -81,8 +80,8 @@ class ShardMerger:
         self._mark_due = False
         self._runs: list[_Run] = []
         self._letters: list[pa.RecordBatch] = []
-        self._alert_parts: list[AlertEvent] = []  # of the current event
-        self._alert_events: list[AlertEvent] = []
+        self._messages: list[_Message] = []  # for the alert log; they cover the current event
+        self._rejected_offsets: list[int] = []  # within these messages
 
     def answers(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         """Yield the rows of all events."""
@@ -92,14 +91,15 @@ class ShardMerger:
             for place, offset, kind, start, stop in _runs_of(batch):
                 if (place, offset) != self._place:
                     self._mark_due |= offset == LAST  # the last event needs a boundary before another task's rows
-                    yield from self._finish_event()
+                    self._mark_due |= self._place is not None and place != self._place[0]
+                    yield from self._finish_event(offset if self._place and place == self._place[0] else LAST)
                     self._place = place, offset
                 self._add_rows(kind, batch.slice(start, stop - start))
             if self._task.emit == "match":  # one event can span any number of batches
                 yield from self._flush()
             self.counts.encode_ns += perf_counter_ns() - started
         self._mark_due = True
-        yield from self._finish_event()
+        yield from self._finish_event(LAST)
 
     def _add_rows(self, kind: int, run: pa.RecordBatch) -> None:
         """Process a run of input rows.
@@ -107,14 +107,14 @@ class ShardMerger:
         If any shard failed to decode an event, only the first dead letter is kept. The other shards' matches would be
         incomplete, and would be duplicated if the event is published again.
         """
-        if self._rejected:
+        if kind == Kind.ALERT_LOG:
+            self._messages += map(_Message, *(run[name].to_pylist() for name in ("score", "key", "value")))
+        elif self._rejected:
             return
-        if kind == Kind.CANDIDATE:
+        elif kind == Kind.CANDIDATE:
             self._add_matches(run)
         elif kind == Kind.HEAD:  # all shards' heads of an event are the same
             self._key, self._head = run["key"][0].as_py(), _head_decoder.decode(run["value"][0].as_py())
-        elif kind == Kind.ALERT_EVENT:
-            self._alert_parts += map(_alert_event_decoder.decode, run["value"].to_pylist())
         elif kind == Kind.DEAD_LETTER:
             self._rejected = True
             self.counts.dead_letters += 1
@@ -132,17 +132,28 @@ class ShardMerger:
             self._matches += count
             self.counts.matches += count
 
-    def _finish_event(self) -> Iterator[pa.RecordBatch]:
-        """Finish the current event, and emit commit boundaries about as often as unsharded matching does."""
+    def _finish_event(self, following: int) -> Iterator[pa.RecordBatch]:
+        """Finish the current event, and emit commit boundaries about as often as unsharded matching does.
+
+        ``following`` is the partition's next offset that has rows.
+        """
         if self._place is None or self._place[1] == LAST:
             return
-        if self._alert_parts:
-            self._alert_events.append(_join_shards(self._alert_parts))
-            self._alert_parts = []
-        if self._mark_due or self.counts.matches - self._marked > self._task.matches_at_once / BOUNDARIES_PER_LIMIT:
-            self._mark_due, self._marked = False, self.counts.matches
+        place, reached = self._place
+        if self._messages:
+            self._rejected_offsets += [reached] * self._rejected
+            for last, key, value in (message for message in self._messages if message.last < following):
+                kept = without_events(value, self._rejected_offsets) if self._rejected_offsets else value
+                yield rows.record_batch(Kind.ALERT_LOG, [key], [kept])
+                reached = max(reached, last)
+            self._messages = [message for message in self._messages if message.last >= following]
+        is_due = (
+            self._mark_due or self.counts.matches - self._marked > self._task.matches_at_once / BOUNDARIES_PER_LIMIT
+        )
+        if is_due and not self._messages:
+            self._mark_due, self._marked, self._rejected_offsets = False, self.counts.matches, []
             yield from self._flush()
-            yield rows.boundary_row({self._place[0]: self._place[1] + 1})
+            yield rows.boundary_row({place: reached + 1})
         self._head, self._rejected, self._matches = None, False, 0
 
     def _flush(self) -> Iterator[pa.RecordBatch]:
@@ -151,8 +162,7 @@ class ShardMerger:
             self.tally.add(matches.fields.ids, np.bincount(matches.subscription))
             yield from notification_rows(self._task, matches)
         yield from self._letters
-        yield from rows.alert_log_rows(self._alert_events, self.counts, self.tally)
-        self._runs, self._letters, self._alert_events = [], [], []
+        self._runs, self._letters = [], []
 
 
 class _Run(NamedTuple):
@@ -164,11 +174,12 @@ class _Run(NamedTuple):
     candidates: pa.RecordBatch
 
 
-def _join_shards(parts: list[AlertEvent]) -> AlertEvent:
-    """Return one event with the matches of all shards. A run ends only if none of them has matched it."""
-    groups = [group for part in parts for group in part.groups]
-    observed = sorted({key for part in parts for key in part.observed})
-    return msgspec.structs.replace(parts[0], groups=groups, observed=observed)
+class _Message(NamedTuple):
+    """A shard's message for the alert log, and the offset of its last record."""
+
+    last: int
+    key: bytes
+    value: bytes
 
 
 def _runs_of(batch: pa.RecordBatch) -> Iterator[tuple[int, int, int, int, int]]:

@@ -10,7 +10,7 @@ from collections import Counter
 
 from tests.e2e.harness import PATIENCE
 from tests.faults.history import Verdict
-from tests.support.alert_workload import as_oracle_key, as_record
+from tests.support.alert_workload import as_oracle_alert, as_oracle_key, as_record
 from tocsin.index.reference.alert_oracle import AlertOracle
 from tocsin.schemas.codecs.json_codec import decode_event
 
@@ -19,6 +19,14 @@ POLICIES = {
     "count": {"filter": "b < 7", "alert": {"per": ["k", "a"], "count": 2, "within": "2s"}},
     "distinct": {"filter": "b > 2", "alert": {"per": ["k"], "count": 4, "distinct": "a", "within": "1s"}},
     "run": {"filter": "a > 2", "alert": {"per": ["k"], "on_change": True, "resolved": True}},
+    "until": {
+        "filter": "a > 4",
+        "alert": {"per": "k", "on_change": True, "until": "a < 2 and b < 5", "repeat": "1s", "resolved": True},
+    },
+    "changed": {"filter": "a < 3", "alert": {"per": "k", "changed": "b", "cooldown": "1s"}},
+    "by": {"filter": "a > 6", "alert": {"per": "k", "changed": "b", "by": "-50%"}},
+    "paused": {"filter": "a exists", "paused": True, "alert": {"per": "n", "cooldown": "1s"}},
+    "expect": {"filter": "a < 0", "alert": {"per": "k", "silence": "1s", "expect": [{"k": "absent"}]}},
     "silence": {"filter": "a = 0 and b < 3", "alert": {"per": ["n"], "silence": "1s"}},
 }
 
@@ -29,7 +37,7 @@ class PolicyCheck:
     def __init__(self):
         self._oracle, self._events = AlertOracle(), []
         self._wanted, self._found, self._judged = Counter(), Counter(), 0
-        self._silent = Counter()
+        self._silent = Counter([("expect", "silent", as_oracle_key({"k": ["absent"]}), None, None)])
         for id_, fields in POLICIES.items():
             self._oracle.put(as_record(id_, fields))
 
@@ -40,9 +48,9 @@ class PolicyCheck:
         """Wait for the alerts of all published events. Silences take several seconds, so they can be left out."""
         for place, event, millis in sorted(self._events, key=lambda published: published[0]):
             for alert in self._oracle.process(decode_event(json.dumps(event).encode(), 1000 * millis), place):
-                self._wanted[alert.id, alert.status, alert.key, alert.cited] += 1
+                self._wanted[alert.id, alert.status, alert.key, alert.cited, alert.reference] += 1
             if event["a"] == 0 and event["b"] < 3:
-                self._silent["silence", "silent", as_oracle_key({"n": [event["n"]]}), place] += 1
+                self._silent["silence", "silent", as_oracle_key({"n": [event["n"]]}), place, None] += 1
         self._events.clear()
         deadline = time.monotonic() + PATIENCE
         while missing := self._expected(with_silences) - self._take(client):
@@ -67,7 +75,7 @@ class PolicyCheck:
     def _take(self, client):
         for n in client.found:
             if "alert" in n:
-                place = n["event"]["partition"], n["event"]["offset"]
-                self._found[n["subscription"], n["alert"]["status"], as_oracle_key(n["alert"]["key"]), place] += 1
+                alert = as_oracle_alert(n)
+                self._found[alert.id, alert.status, alert.key, alert.cited, alert.reference] += 1
         client.found[:] = [n for n in client.found if "alert" not in n]
         return self._found

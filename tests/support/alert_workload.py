@@ -2,37 +2,61 @@
 
 import json
 
-from tocsin.index.reference.alert_oracle import value_set
+from tocsin.index.reference.alert_oracle import OracleAlert, value_set
 from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.values import SCORE_SCALE
 
 MINUTE = 60_000_000
-VALUES = ["a", "b", 1, 1.0, "1", True, ["a", "b"], ["b", "a", "b"], None, 'é"']
+VALUES = ["a", "b", 1, 1.0, "1", True, ["a", "b"], ["b", "a", "b"], None, 'é"', -7, 0.5]
+AMOUNTS = [0, 0.1, 0.3, 0.2, 9, 10, 11, 12.1, -10, -9, "10", [9, 11], None]
 
 
 def random_policy(rng, attributes=("k", "j")):
     def duration():
         return f"{rng.choice([1, 3, 10])}m"
 
-    kind = rng.choice(["cooldown", "count", "distinct", "on_change", "on_change", "silence"])
+    kind = rng.choice(
+        ["cooldown", "count", "distinct", "on_change", "on_change", "until", "silence", "silence", "changed"]
+    )
     policy = {"per": rng.sample(attributes, rng.randint(kind == "on_change", len(attributes)))}
     if kind == "silence":
-        return policy | {"silence": duration(), "resolved": rng.random() < 0.5}
+        return vary_policy(rng, policy | {"silence": duration(), "resolved": rng.random() < 0.5})
     if kind == "cooldown" or rng.random() < 0.3:
         policy["cooldown"] = "forever" if rng.random() < 0.1 else duration()
-    if kind == "on_change":
+    if kind in ("on_change", "until"):
         policy |= {"on_change": True, "resolved": rng.random() < 0.7, "for": rng.choice([None, duration()])}
+    elif kind == "changed":
+        by = rng.choice([None, None, 1, 0.1, "+1", "-2", "10%", "+10%", "-10%"])
+        policy |= {"changed": rng.choice(["n", "n" if by else "v"]), "by": by}
     elif kind != "cooldown":
         policy |= {"count": rng.randint(1, 6), "within": duration(), "distinct": "v" if kind == "distinct" else None}
+    return vary_policy(rng, policy)
+
+
+def vary_policy(rng, policy):
+    """Choose anew the options that can be edited without losing the state."""
+    if "on_change" in policy:
+        filters = ["x = 0", "x < 3", "tenant = 'a' and x <= 1", *[None] * 3 * bool(policy["per"])]
+        return policy | {"until": rng.choice(filters), "repeat": rng.choice([None, None, "2m"])}
+    if "silence" in policy:
+        keys = [{name: rng.choice([*VALUES, "never"]) for name in policy["per"]} for _ in range(3)]
+        return policy | {"expect": rng.choice([None, keys if policy["per"] else True])}
     return policy
 
 
 def random_filter(rng):
-    return rng.choice(["x > 0", "x = 3 ^2", "x in (0 ^0.5, 2)", "x exists", "not x = 1", "x > 0 and k = 'a'"])
+    simple = ["x > 0", "x = 3 ^2", "x in (0 ^0.5, 2)", "x exists", "not x = 1"]
+    return rng.choice([*simple, "x > 0 and k = 'a'", "tenant = 'a' and x > 1"])
 
 
 def random_event(rng):
-    fields = {"k": rng.choice(VALUES), "j": rng.choice(["a", "b", None]), "v": rng.choice(VALUES)}
-    return fields | {"x": rng.randrange(4)}
+    """Return an event of one of two tenants. A quarter are of another kind, without the attribute x."""
+    fields = {"k": rng.choice(VALUES), "j": rng.choice(["a", "b", None]), "tenant": rng.choice("aab")}
+    return fields | {
+        "v": rng.choice(VALUES),
+        "n": rng.choice(AMOUNTS),
+        "x": rng.choice([*range(4), *range(3), None, None]),
+    }
 
 
 def as_record(id_, fields):
@@ -42,3 +66,14 @@ def as_record(id_, fields):
 def as_oracle_key(key):
     """Convert the key of a notification to that of the oracle."""
     return tuple(value_set(values) for _, values in sorted(key.items()))
+
+
+def as_oracle_alert(notification):
+    """Convert a notification as JSON. It cites a partition and an offset."""
+    alert, event = notification["alert"], notification["event"]
+    cited = None if event["partition"] < 0 else (event["partition"], event["offset"])
+    reference = as_oracle_key(alert["reference"])[0] if "reference" in alert else None
+    points = round(notification["score"] * SCORE_SCALE)
+    return OracleAlert(
+        notification["subscription"], alert["status"], as_oracle_key(alert["key"]), points, cited, reference
+    )

@@ -69,7 +69,8 @@ export async function watchStatus(onStatus) {
     lag.add(status.groups?.slice(0, -1).reduce((sum, group) => sum + group.lag, 0));
     setText(byId("job"), status.job ?? "");
     showState(status);
-    setNotice(byId("trouble"), status.failure ?? status.kafka ?? status.index_error ?? describeDifferences(status));
+    const trouble = status.failure ?? status.kafka ?? status.index_error;
+    setNotice(byId("trouble"), trouble ?? describeDifferences(status) ?? (status.alert_delays?.join("; ") || null));
     showFacts(status);
     if (!status.failure) onStatus(status);
     await sleep(POLL_SECONDS);

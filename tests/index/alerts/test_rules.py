@@ -10,9 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.alert_workload import MINUTE, as_oracle_key, as_record, random_event, random_filter, random_policy
+from tests.support.alert_workload import (
+    MINUTE,
+    as_oracle_key,
+    as_record,
+    random_event,
+    random_filter,
+    random_policy,
+    vary_policy,
+)
 from tests.support.index.golden import DATA, SAVED_PREFIX, START
-from tocsin import Alert, Match, Matcher, TocsinError, ValidationError
+from tocsin import Alert, Incident, Match, Matcher, TocsinError, ValidationError
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.compaction import stats_of
 from tocsin.index.indexing.merge import merge
@@ -24,6 +32,7 @@ from tocsin.schemas.values import SCORE_SCALE
 
 PAGE = (Path(__file__).parents[3] / "docs" / "alerts.md").read_text()
 EXAMPLES = re.findall(r"^\| `(\{.*\})` \| `(.*)` \| `(.*)` \|$", PAGE, re.MULTILINE)
+pytestmark = pytest.mark.filterwarnings("ignore:.*(late event|can end a run|ended by an event)")
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -48,26 +57,38 @@ class Both:
     def notify(self, events, minutes):
         found = self.matcher.notify(events, map(at, minutes), top=1)
         for event, minute, results in zip(events, minutes, found, strict=True):
-            wanted = self.oracle.process(decode_event(json.dumps(event).encode(), minute * MINUTE), at(minute))
-            assert [plain(alert) for alert in results if isinstance(alert, Alert)] == wanted
+            wanted = self.oracle.process(decode_event(json.dumps(event).encode(), round(minute * MINUTE)), at(minute))
+            alerts = [alert for alert in results if isinstance(alert, Alert)]
+            assert list(map(plain, alerts, wanted)) == wanted
+            assert len(alerts) == len(wanted)
         return [result for results in found for result in results]
 
     def advance(self, minute):
         found = self.matcher.advance(at(minute))
-        assert Counter(map(plain, found)) == Counter(self.oracle.advance(minute * MINUTE))
+        wanted = {(alert.id, alert.key): alert for alert in self.oracle.advance(minute * MINUTE)}
+        assert {plain(alert, wanted[alert.id, as_oracle_key(alert.key)]) for alert in found} == set(wanted.values())
+        assert len(found) == len(wanted)
+        return found
+
+    def firing(self):
+        found = self.matcher.firing()
+        listed = Counter((one.id, one.status, as_oracle_key(one.key), one.since) for one in found)
+        assert listed == Counter((*one[:3], at(one.since / MINUTE)) for one in self.oracle.firing())
         return found
 
 
-def plain(alert):
-    return OracleAlert(alert.id, alert.status, as_oracle_key(alert.key), round(alert.score * SCORE_SCALE), alert.time)
+def plain(alert, wanted):
+    """Convert an alert to the oracle's form, in which an expected key cites nothing."""
+    points, reference = round(alert.score * SCORE_SCALE), alert.reference and as_oracle_key(alert.reference)[0]
+    return OracleAlert(alert.id, alert.status, as_oracle_key(alert.key), points, wanted.cited and alert.time, reference)
 
 
 def play(both, steps):
     results = []
     for step in steps.split():
-        mark, key, minute, value = re.fullmatch(r"([@!]?)([a-z]?)(\d+):?(\w?)", step).groups()
-        event = {"x": int(mark != "!"), "k": key or None, "v": value or None}
-        alerts = both.advance(int(minute)) if mark == "@" else both.notify([event], [int(minute)])
+        mark, key, minute, value = re.fullmatch(r"([@!]?)([a-z]?)([\d.]+):?(\w*)", step).groups()
+        event = {"x": int(mark != "!"), "k": key or None, "v": int(value) if value.isdigit() else value or None}
+        alerts = both.advance(int(minute)) if mark == "@" else both.notify([event], [float(minute)])
         results.append("".join(alert.status[0].upper() for alert in alerts) or "-")
     return " ".join(results)
 
@@ -79,7 +100,7 @@ def with_policy(policy, **fields):
 
 
 def test_the_page_has_its_examples():
-    assert len(EXAMPLES) == 11
+    assert len(EXAMPLES) == 21
 
 
 @pytest.mark.parametrize(("policy", "steps", "results"), EXAMPLES)
@@ -145,25 +166,122 @@ def test_an_invalid_event_leaves_the_state_unchanged_unless_errors_are_handled()
     assert ([len(alerts) for alerts in found], errors) == ([0, 1], [0])
 
 
-@pytest.mark.parametrize(("seed", "engine"), [*((seed, "block") for seed in range(6)), (6, "scan")])
+@pytest.mark.parametrize(
+    ("seed", "engine"),
+    [
+        *((seed, "block") for seed in range(4)),
+        (4, "scan"),
+        *(pytest.param(seed, "block", marks=pytest.mark.exhaustive) for seed in range(5, 40)),
+    ],
+)
 def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
-    rng, both, minute, statuses = random.Random(seed), Both(engine), 100, Counter()
-    policies = [random_policy(rng) for _ in range(12)]
+    """Events of mixed kinds and tenants, some of them late, with edits, pauses and saves in between."""
+    rng, both, minute, statuses, given = random.Random(seed), Both(engine), 100, Counter(), {}
+    policies, incidents = [random_policy(rng) for _ in range(14)], {}
     for _ in range(60):
-        for _ in range(rng.choice([0, 0, 1, 6])):
-            fields = {"filter": random_filter(rng), "alert": rng.choice([None, *policies])}
-            both.put(f"s{rng.randrange(25)}", fields)
+        for id_ in [f"s{rng.randrange(20)}" for _ in range(rng.choice([0, 1, 1, 6]))]:
+            if id_ not in given or rng.random() < 0.3:
+                given[id_] = {"filter": random_filter(rng), "alert": rng.choice([None, *policies])}
+            period = {"not_before": at(minute + 5).isoformat(), "not_after": at(minute + 20).isoformat()}
+            policy = given[id_]["alert"] and vary_policy(rng, given[id_]["alert"])
+            for edit in rng.sample([{"paused": True}, {"alert": policy}, {}, {}, {}, period], rng.choice([1, 1, 2])):
+                both.put(id_, given[id_] | edit)
         if rng.random() < 0.2:
-            both.remove(f"s{rng.randrange(25)}")
-        minutes = [(minute := minute + (rng.random() < 0.3)) for _ in range(rng.randrange(40))]
+            both.remove(f"s{rng.randrange(20)}")
+        delays = [rng.choice([0, 0, 0, 0, 1 / 16, 4, 12]) for _ in range(rng.randrange(40))]
+        minutes = [(minute := minute + (rng.random() < 0.3)) - delay for delay in delays]
         found = both.notify([random_event(rng) for _ in minutes], minutes)
         if rng.random() < 0.4:
             found += both.advance(minute := minute + rng.choice([0, 0, 2, 75]))
         if rng.random() < 0.1:
             both.matcher.save(tmp_path)
             both.matcher = Matcher.load(tmp_path)
-        statuses.update(result.status for result in found if isinstance(result, Alert))
+        for alert in (result for result in found if isinstance(result, Alert)):
+            statuses[alert.status] += 1
+            if alert.status == "resolved":
+                assert incidents.pop(alert.incident) == (alert.id, alert.key)
+            elif alert.incident is not None:
+                assert incidents.setdefault(alert.incident, (alert.id, alert.key)) == (alert.id, alert.key)
+        assert all(incidents[one.incident] == (one.id, one.key) for one in both.firing() if one.status != "pending")
     assert statuses["firing"] > 100
+    subscriptions, rows = both.matcher._alerts.state.all_statistics()
+    late = {one.id.decode(): row[4] for one, row in zip(subscriptions, rows.tolist(), strict=True) if one}
+    assert late == {id_: both.oracle.late_events(id_) for id_ in late}
+
+
+RUN = {"per": ["k"], "on_change": True, "resolved": True}
+
+
+def test_pausing_ends_runs_silently_and_keeps_cooldowns_and_known_keys():
+    def paused_between(policy, before, meanwhile, after):
+        both = with_policy(policy)
+        results = [play(both, before)]
+        for paused, steps in ((True, meanwhile), (False, after)):
+            both.put("s", {"filter": "x = 1", "alert": policy, "paused": paused})
+            results.append(play(both, steps))
+        return results
+
+    assert paused_between(RUN, "a0", "!a1", "a2") == ["F", "-", "F"]
+    assert paused_between({"cooldown": "10m"}, "0", "1", "2 10") == ["F", "-", "- F"]
+    assert paused_between({"silence": "5m"}, "0", "@999", "@1000 @1004 @1005") == ["-", "-", "- - S"]
+
+
+def test_editing_until_repeat_or_expect_keeps_the_state():
+    both = with_policy(RUN)
+    assert play(both, "a0") == "F"
+    both.put("s", {"filter": "x = 1", "alert": RUN | {"until": "v = 1", "repeat": "5m"}})
+    assert play(both, "a1 !a2 a5 !a6:1") == "- - F R"
+    both = with_policy(silence := {"per": "k", "silence": "5m"})
+    assert play(both, "a0") == "-"
+    both.put("s", {"filter": "x = 1", "alert": silence | {"expect": [{"k": "b"}]}})
+    assert play(both, "@3 b1 @5 @7 @8") == "- - S - S"
+
+
+def test_the_runs_of_an_expired_subscription_go_away():
+    both = with_policy(RUN, not_after=at(10).isoformat())
+    assert (play(both, "a0 @10"), len(both.firing())) == ("F -", 1)
+    assert (play(both, "@11"), both.firing()) == ("-", [])
+    assert (play(both, "@100"), both.matcher._alerts.state.keys) == ("-", 0)
+
+
+def test_what_is_firing_is_listed_by_id_and_label_with_the_incident_of_its_alerts():
+    matcher = Matcher()
+    matcher.add("run", "x = 1", labels={"team": "a", "kind": "run"}, alert=RUN | {"for": "1m"})
+    matcher.add("quiet", "x = 1", labels={"team": "a"}, alert={"silence": "5m"})
+    _, (fired,), _ = matcher.notify([{"x": 1, "k": key} for key in ("a", "a", "b" * 2000)], map(at, (0, 1, 2)))
+    (silent,) = matcher.advance(at(9))
+    quiet, first, second = matcher.firing()
+    assert quiet == Incident("quiet", {"team": "a"}, {}, "silent", at(7), silent.incident)
+    assert first == Incident("run", {"team": "a", "kind": "run"}, {"k": ["a"]}, "firing", at(0), fired.incident)
+    assert (second.key, second.status, second.since) == ({"k": ["b" * 60 + "…"]}, "pending", at(2))
+    assert matcher.firing("run") == matcher.firing(labels={"team": "a", "kind": "run"}) == [first, second]
+    assert matcher.firing("none") == matcher.firing("quiet", labels={"kind": "run"}) == []
+
+
+@pytest.mark.parametrize(
+    ("policy", "events", "minutes", "message"),
+    [
+        (RUN, [{"k": 1, "x": 1}, {"k": 1, "x": 0}], [600, 0], "1 late event.*1970-01-01T10:00:00.*'s'"),
+        (RUN, [{"k": 1, "x": 1}, {"k": 1, "memory": 4}], [0, 0], "lacks an attribute.*until"),
+        ({"per": "k", "cooldown": "1m"}, [{"k": {"name": "a"}, "x": 1}], [0], "is an object.*'k.name'"),
+        ({"changed": "k"}, [{"k": {"name": "a"}, "x": 1}], [0], "is an object.*'k.name'"),
+    ],
+)
+def test_a_matcher_warns_once(policy, events, minutes, message):
+    matcher = with_policy(policy).matcher
+    with pytest.warns(RuntimeWarning, match=message) as caught:  # noqa: PT031 (the second call must not warn)
+        for _ in range(2):
+            matcher.notify(events, map(at, minutes))
+    assert len(caught) == 1
+
+
+def test_the_grace_period_is_a_setting_that_is_saved():
+    matcher = Matcher(alert_grace=timedelta(minutes=5))
+    matcher.add("s", "x = 1", alert=RUN)
+    found = copy.copy(matcher).notify([{"k": 1, "x": x} for x in (1, 0, 0)], map(at, (10, 4, 5)))
+    assert list(map(len, found)) == [1, 0, 1]
+    with pytest.raises(TocsinError, match="alert_grace must be a timedelta"):
+        Matcher(alert_grace=5)
 
 
 @pytest.mark.parametrize("limit", [-1, 0, 10**12])
@@ -206,3 +324,7 @@ def test_the_saved_state_of_every_format_continues(directory):
     ]
     (silent,) = Matcher.open(directory).advance(START + 5 * minute)
     assert silent == Alert("silence", 0.0, {}, {"k": ["a"]}, "silent", START)
+    matcher = Matcher.open(directory)
+    (before,) = matcher.firing("run")
+    matcher.notify([{"k": "a", "v": 2}], [START + minute])
+    assert matcher.firing("run") == [Incident("run", {}, {"k": ["a"]}, "firing", START, before.incident)]

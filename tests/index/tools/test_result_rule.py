@@ -4,9 +4,7 @@ from itertools import product
 
 import pytest
 
-from tocsin.index.tools.result_rule import Match, policy_violation, ranking_violation
-from tocsin.schemas.alerts import AlertPolicy
-from tocsin.schemas.records import Event
+from tocsin.index.tools.result_rule import Match, ranking_violation, score_violation
 
 ORACLE = {b"b": Match(b"b", 2), b"a": Match(b"a", 1), b"c": Match(b"c", 1), b"d": None}
 
@@ -23,17 +21,5 @@ def test_only_the_oracles_ranking_has_no_violation(top):
     assert list(filter(is_accepted, rankings)) == [right[: top or None]]
 
 
-@pytest.mark.parametrize(
-    ("policy", "is_passed_on"),
-    [
-        (AlertPolicy(per=("absent",), cooldown=1), True),
-        (AlertPolicy(per=("host",), on_change=True), True),
-        (AlertPolicy(per=("host", "absent"), on_change=True), False),
-        (AlertPolicy(count=2, within=1, distinct="host"), True),
-        (AlertPolicy(count=2, within=1, distinct="absent"), False),
-    ],
-)
-def test_a_policy_gets_a_match_unless_it_requires_an_absent_attribute(policy, is_passed_on):
-    event = Event({"host": ("a",)})
-    accepted = [s for s in ([], [1], [2], [1, 1]) if not policy_violation(Match(b"a", 1), s, policy, event)]
-    assert accepted == [[1] if is_passed_on else []]
+def test_a_policy_gets_each_match_once_with_its_score():
+    assert [scores for scores in ([], [1], [2], [1, 1]) if not score_violation(Match(b"a", 1), scores)] == [[1]]

@@ -1,6 +1,5 @@
 """The job gives the oracle's alerts exactly once, whatever is killed or lost. Every restart loses all local files."""
 
-import heapq
 import json
 import random
 import threading
@@ -10,17 +9,17 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
 
-from tests.e2e.harness import set_topic_config
-from tests.support.alert_workload import MINUTE, as_oracle_key, random_event, random_filter, random_policy
+from tests.e2e.harness import quiet, set_topic_config
+from tests.support.alert_workload import MINUTE, as_oracle_alert, random_event, random_filter, random_policy
 from tests.support.stream.alerting_job import COOLDOWN, START_MILLIS
 from tests.support.waiting import wait_for
-from tocsin.index.reference.alert_oracle import AlertOracle, OracleAlert
+from tocsin import Client
+from tocsin.index.reference.alert_oracle import AlertOracle
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.errors import TocsinError
-from tocsin.schemas.values import SCORE_SCALE
-from tocsin.stream.alerts import feed, rounds, snapshots, stage
+from tocsin.stream.alerts import delays, feed, position, snapshots, spool, stage, waiting
 from tocsin.stream.commands.admin.alerts_reset import alerts_reset
 from tocsin.stream.commit import failpoints, output, task_output
 from tocsin.stream.config.query_names import alert_topic_of
@@ -30,6 +29,7 @@ from tocsin.stream.counts.store import AlertCount, alert_counts
 from tocsin.stream.kafka import clients
 
 STAGE_PLACES = ["alerts.produced", "alerts.offsets-sent", "alerts.committed", "alerts.snapshot"]
+NO_CONTEXT = type("Context", (), {"obj": (None, [])})
 
 
 class Killed(BaseException):
@@ -93,16 +93,14 @@ def by_key(alerts):
 def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, monkeypatch, commit, shards, places):
     monkeypatch.setattr(stage, "MIN_SNAPSHOT_BYTES", 0)
     monkeypatch.setattr(stage, "ALERTS_AT_ONCE", 8)
-    monkeypatch.setattr(rounds, "MEMORY_BYTES", 1_000)
-    monkeypatch.setattr(rounds, "STEPS_AT_ONCE", 50)
+    monkeypatch.setattr(spool, "MEMORY_BYTES", 1_000)
+    monkeypatch.setattr(waiting, "MERGE_BYTES", 1_000)
     monkeypatch.setattr(snapshots, "PIECE_BYTES", 20_000)
-    monkeypatch.setattr(stage, "MESSAGE_COST", 10_000)
+    monkeypatch.setattr(stage, "MESSAGE_COST", 100_000)
     job = job_with(f"job.commit={commit}", f"job.shards={shards}", "job.max_matches_at_once=40", "job.top=1")
     job.given += ["job.spool_bytes=100000"] * (commit == "auto" and shards == 1)  # so that both ways commit
     rng, oracle, wanted, minute = random.Random(f"{commit}{shards}"), AlertOracle(), [], 0
-    # Only events that concern a policy are merged by time. With this one, the oracle below merges the same events.
-    every_event = {"filter": "not nothing exists", "alert": {"cooldown": "1h"}}
-    oracle.put(job.subscribe({"plain": {"filter": "x = 0"}, "every": every_event})["every"])
+    job.subscribe({"plain": {"filter": "x = 0"}})
     job.start()
     for place in [None, *places]:
         edits = {f"s{rng.randrange(20)}": None for _ in range(2)}
@@ -110,18 +108,22 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
             edits[f"s{rng.randrange(20)}"] = {"filter": random_filter(rng), "alert": random_policy(rng)}
         for id_, subscription in job.subscribe(edits).items():
             oracle.put(subscription) if subscription else oracle.remove(id_)
-        partitions = [[], []]
+        oracle.start_deadlines(time.time_ns() // 1000)
+        backlog, cut = [], job.end()
         for _ in range(80):
             minute += rng.random() < 0.2
-            partition, event, when = rng.randrange(2), random_event(rng), minute
-            partitions[partition].append((when, event, job.publish(partition, event, when)))
+            event = random_event(rng)
+            backlog.append((minute, job.publish(rng.randrange(2), event, minute), event))
         job.publish(0, b"no event", minute)
-        for when, event, origin in heapq.merge(*partitions, key=lambda published: published[0]):
+        for when, origin, event in sorted(backlog):
             wanted += oracle.process(
                 decode_event(json.dumps(event).encode(), START_MILLIS * 1000 + when * MINUTE), origin
             )
+        if place not in ("events.pinned", "alerts.changed"):  # leaves waiting events for the restart
+            job.run.batch({0: cut[0] + 25, 1: cut[1] + 5})
+            job.run.settle()
         if place is not None:
-            armed[place] = int(place in ("alerts.snapshot", "alerts.produced"))
+            armed[place] = int(place == "alerts.produced")
             batch_until_killed(job)
             job.start()
         job.run.batch()
@@ -129,17 +131,7 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
         wanted += oracle.advance(START_MILLIS * 1000 + minute * MINUTE)
         job.run.settle()
     found = job.alerts()
-    alerts = [
-        OracleAlert(
-            n["subscription"],
-            n["alert"]["status"],
-            as_oracle_key(n["alert"]["key"]),
-            round(n["score"] * SCORE_SCALE),
-            (n["event"]["partition"], n["event"]["offset"]),
-        )
-        for n in found
-        if n["rank"] == 0
-    ]
+    alerts = [as_oracle_alert(n) for n in found if n["rank"] == 0]
     assert by_key(alerts) == by_key(wanted)
     assert len(wanted) > 50 * len(places)
     assert sum(n["rank"] == 1 for n in found) == sum(b'"x": 0' in e["value"] for own in job.events for e in own)
@@ -147,7 +139,7 @@ def test_a_random_history_with_kills_gives_the_oracles_alerts(job_with, armed, m
 
 
 def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job_with, armed):
-    """The round stays open while the job is idle with one partition committed, and a new policy then ends it."""
+    """The round stays open while the job is idle with one partition committed, and counts for no new policy."""
     job = job_with("job.commit=tasks")
     job.subscribe({"pair": {"filter": "x = 1", "alert": {"count": 2, "within": "5m"}}})
     for partition, minute in [(0, 0), (0, 60), (1, 1)]:
@@ -167,8 +159,8 @@ def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job
     batch_until_killed(job)
     job.subscribe({"pair": {"filter": "x = 1", "alert": {"per": ["k"], "cooldown": "1m"}}})
     job.start().batch()
-    assert statuses(job)[1:] == [("pair", 0, 2, "firing"), ("pair", 1, 1, "firing")]
-    assert [n["alert"]["key"] for n in job.alerts()[1:]] == [{}, {"k": ["a"]}]
+    assert statuses(job)[1:] == [("pair", 1, 1, "firing")]
+    assert [n["alert"]["key"] for n in job.alerts()[1:]] == [{"k": ["a"]}]
 
 
 def test_a_restart_delivers_unprocessed_matches_without_new_events_but_none_for_a_removed_id(job_with, armed):
@@ -257,7 +249,7 @@ def test_neither_matching_nor_an_idle_job_depends_on_a_stage_or_an_index_that_is
     job.run.handler = handler
     job.run.advance(100)
     job.run.settle()
-    assert job.run.feed._stage.state.keys == 0, "the last policy's keys are freed too"
+    assert job.run.feed._stage.log.state.keys == 0, "the last policy's keys are freed too"
 
 
 def test_markers_do_not_keep_the_offsets_of_a_quiet_partition_from_being_refreshed(job_with):
@@ -333,7 +325,7 @@ def test_an_event_larger_than_a_record_and_evictions_are_replayed_identically(jo
     wait_for(lambda: alert_counts(reading, ["flood", "none"]) == wanted, 30, "the statistics were not written")
 
 
-def test_a_job_that_has_lost_its_log_or_its_offsets_starts_only_after_a_reset(job_with, broker):
+def test_a_job_that_has_lost_its_log_or_whose_offsets_were_changed_starts_only_after_a_reset(job_with, broker):
     job = job_with()
     topic, admin, name = alert_topic_of(job.settings), clients.admin(job.settings), f"{job.settings.job.name}-alerts"
 
@@ -348,7 +340,6 @@ def test_a_job_that_has_lost_its_log_or_its_offsets_starts_only_after_a_reset(jo
 
     job.subscribe({"s": COOLDOWN})
     losses = [
-        (lambda: admin.delete_consumer_groups([name])[name].result(), "have expired or were deleted"),
         (move_offsets, "were changed"),
         (delete_topic, "was deleted|was recreated"),
     ]
@@ -360,7 +351,96 @@ def test_a_job_that_has_lost_its_log_or_its_offsets_starts_only_after_a_reset(jo
         lose()
         with pytest.raises(TocsinError, match=rf"({cause}).*run 'tocsin alerts reset'"):
             job.start()
-        alerts_reset(type("Context", (), {"obj": (None, [])}), yes=True, overrides=job.given)
+        alerts_reset(NO_CONTEXT, yes=True, overrides=job.given)
     set_topic_config(broker.bootstrap_servers, topic, "retention.ms", "1000000")
     with pytest.raises(TocsinError, match=r"could delete alert state.*--add-config retention.ms=-1"):
         job.start()
+
+
+def test_the_log_has_the_position_and_the_owner(job_with, monkeypatch):
+    monkeypatch.setattr(position, "FIRST_SEARCH", 2)
+    job = job_with()
+    admin, group = clients.admin(job.settings), f"{job.settings.job.name}-alerts"
+    job.subscribe({"s": COOLDOWN})
+    job.start()
+    for _ in range(4):  # the last rounds commit no position
+        job.publish(0, {"x": 1})
+        job.run.batch()
+    assert len(job.alerts()) == 1
+    job.close()
+    admin.delete_consumer_groups([group])[group].result()
+
+    second = job_with(f"topics.alerts={alert_topic_of(job.settings)}")
+    second.runs = 100  # its own folders
+    for attempt in (second.start, lambda: alerts_reset(NO_CONTEXT, yes=True, overrides=second.given)):
+        with pytest.raises(TocsinError, match=f"belongs to the job '{job.settings.job.name}'") as raised:
+            attempt()
+        assert "reset" not in str(raised.value)
+
+    for minute in (1, 10):
+        job.publish(0, {"x": 1}, minute)
+    job.start().batch()
+    assert [offset for _, _, offset, _ in statuses(job)] == [0, 5]
+
+
+def test_a_client_lists_what_is_firing_while_the_job_is_stopped(job_with, monkeypatch):
+    monkeypatch.setattr(stage, "MIN_SNAPSHOT_BYTES", 0)
+    job, run = job_with(), {"per": "k", "on_change": True, "until": "x = 0"}
+    with Client(settings=job.settings) as client:
+        assert client.firing() == []
+        job.subscribe({id_: {"filter": "x = 1", "alert": run, "labels": {"of": id_}} for id_ in "ab"})
+        job.start()
+        for events in ([{"k": 1, "x": 1}, {"k": 2, "x": 1}], [{"k": 1, "x": 0}]):
+            for event in events:
+                job.publish(0, event)
+            job.run.batch()
+            job.run.settle()
+            monkeypatch.setattr(stage, "MIN_SNAPSHOT_BYTES", 10**9)
+        sent = [(n["subscription"], n["alert"]["key"], n["alert"]["incident"]) for n in job.alerts()]
+        job.close()
+        assert [(one.id, one.key, one.incident) for one in client.firing()] == sent[2:]
+        assert [one.id for one in client.firing(labels={"of": "b"})] == ["b"]
+
+
+def test_a_restart_waits_for_no_stage_unless_its_lag_is_limited_and_the_delay_is_reported(job_with, monkeypatch):
+    job, resumed = job_with(), threading.Event()
+    job.subscribe({"s": COOLDOWN, "plain": {"filter": "x = 1"}})
+    job.publish(0, {"x": 1})
+    job.start().batch()
+    job.run.settle()
+    run = stage.AlertStage.run
+    monkeypatch.setattr(stage.AlertStage, "run", lambda self: resumed.wait(60) and run(self))
+    monkeypatch.setattr(delays, "NOTICEABLE_SECONDS", 0.01)
+    monkeypatch.setattr(feed, "TICK_SECONDS", 0.02)
+    job.subscribe({"s": None, "t": COOLDOWN})
+    job.publish(0, {"x": 1})
+    job.start("job.alert_max_lag_seconds=3600").batch()
+    assert [record.key() for record in job.output()].count(b"plain") == 2
+    wait_for(lambda: any("behind, because it is recovering" in line for line in job.run.log), 30, "no warning")
+    assert job.run.metric("tocsin_alert_lag_seconds") > 0
+
+    job.publish(0, {"x": 1}, 10)
+    job.start("job.alert_max_lag_seconds=0.001")
+    wait_for(lambda: job.run.feed.stage_lag() > 0.001, 30, "no lag")
+    monkeypatch.setattr(job.run.prepared.progress, "sleep", lambda _: resumed.set())
+    job.run.batch()
+    assert resumed.is_set(), "the events waited"
+    assert sorted(n["subscription"] for n in job.alerts() if "alert" in n) == ["s", "t", "t"]
+
+
+def test_an_open_transaction_that_holds_the_clock_is_named(job_with, monkeypatch, broker):
+    monkeypatch.setattr(delays, "NOTICEABLE_SECONDS", 0.01)
+    monkeypatch.setattr(feed, "TICK_SECONDS", 0.02)
+    job = job_with()
+    job.subscribe({"s": COOLDOWN})
+    job.publish(0, {"x": 1})
+    job.start().batch()
+    other = Producer(quiet(broker.bootstrap_servers) | {"transactional.id": job.settings.job.name})
+    other.init_transactions(30)
+    other.begin_transaction()
+    other.produce(job.settings.topics.events, b"{}", partition=1)
+    other.flush(30)
+    cause = f"open transaction in partition 1 of {job.settings.topics.events}, at offset 0"
+    wait_for(lambda: cause in " ".join(job.run.feed.delays.describe()), 30, "the cause was not found")
+    assert job.run.metric("tocsin_alert_clock_held_seconds") is not None
+    other.abort_transaction(30)

@@ -5,6 +5,7 @@ import msgspec
 import tocsin
 from tocsin.stream.client.replay import REPLAY_HEADER, SUPERSEDED
 from tocsin.stream.client.transaction import Transactions
+from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
 
 LONG = "a = 1 and b = 2 and c = 3"
 
@@ -94,4 +95,4 @@ def test_an_event_returns_to_its_partition_with_its_headers(job, client):
     assert skipped(result).keys() == {"rejected again", "cut", "notification"}
     (record,) = job.records(job.topics.events, 1)
     assert (record.key(), record.value()) == (b"event", b"{}")
-    assert record.headers() == [("trace", b"t"), (REPLAY_HEADER, b"1/7")]
+    assert record.headers() == [("trace", b"t"), (REPLAY_HEADER, b"1/7"), (ORIGINAL_TIME_HEADER, b"0")]

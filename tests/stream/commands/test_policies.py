@@ -91,7 +91,7 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         assert [one.alert for one in client.subscriptions()] == [HOT, None]
         assert client.replace(client.subscriptions()).unchanged == 2
         (checkpoint := Path(job.settings.job.checkpoint_dir)).mkdir(exist_ok=True)
-        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4)], None)
+        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4, 0, 0)], None)
         counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4}
         assert (client.alert_count("hot"), client.alert_count("plain")) == (library.AlertCount("hot", **counts), None)
         assert (counts | {"alert": HOT}).items() <= json.loads(run("subscriptions", "get", "hot").stdout).items()

@@ -51,6 +51,7 @@ class AlertingJob:
     def __init__(self, bootstrap, folder, *settings):
         names, self.folder = Topics(), folder
         self.given = [f"kafka.bootstrap_servers={bootstrap}", f"job.name={names.prefix}", "topics.partitions=2"]
+        self.given.append("job.max_events_per_batch=1")  # the tests cut a micro-batch anywhere, so each one is full
         kinds = ("events", "subscriptions", "notifications", "dead_letters")
         self.given += [*(f"topics.{kind}={getattr(names, kind)}" for kind in kinds), *settings]
         self.settings = load_settings(None, self.given, {})
@@ -158,7 +159,7 @@ class Run:
         def is_done():
             self.feed.check()
             lag = self.feed.lag()
-            return lag is None or lag[2][0] >= self.ends.of_all_records(lag[0])[0]
+            return lag is None or (not self.feed.is_recovering() and lag[2][0] >= self.ends.of_all_records(lag[0])[0])
 
         wait_for(is_done, 60, "the alert stage did not catch up")
 

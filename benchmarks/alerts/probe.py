@@ -1,0 +1,195 @@
+"""Measures the workers and the alert stage of the Tocsin on the import path, which can be release 0.2.0.
+
+It therefore runs as a script, and imports nothing from the benchmarks. Each line of its input names a workload, and it
+answers with one `Cost` as JSON. The stage's producer is left out.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import random
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, NamedTuple
+
+import msgspec
+import pyarrow as pa
+
+from tocsin.index.alerts.changes import ChangeTracker
+from tocsin.index.indexing.writer import IndexWriter
+from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.stream.alerts import stage
+from tocsin.stream.alerts.position import Position
+from tocsin.stream.commit.progress import IndexProgress
+from tocsin.stream.config.settings import load_settings
+from tocsin.stream.encoding import alert_log
+from tocsin.stream.monitoring.instruments import Instruments
+from tocsin.stream.workers.decoding import Decoding
+from tocsin.stream.workers.encoding import Encoding
+from tocsin.stream.workers.indexer import IndexTask, write_shards
+from tocsin.stream.workers.matcher import MatchTask, index_reader, match_batches
+from tocsin.stream.workers.rows import Kind, values_of
+from tocsin.stream.workers.spool import SpoolPlan
+
+Fields = dict[str, Any]
+
+THRESHOLDS, TICKS, EVENTS, SEED = 50_000, 100, 10_000, 1
+RUN = {"on_change": True, "resolved": True}
+
+
+class Workload(NamedTuple):
+    """Subscriptions by id, and a function that returns the event with a number. A round has ``events`` of them."""
+
+    subscriptions: dict[str, Fields]
+    event: Callable[[int], Fields]
+    events: int = EVENTS
+    include_event: bool = False
+
+
+class Cost(NamedTuple):
+    """Per event: the CPU microseconds of the worker and of the stage, the bytes in the log, and the alerts."""
+
+    worker: float
+    stage: float
+    log: float
+    alerts: float
+
+
+def _thresholds(has_until: bool) -> Workload:
+    rng = random.Random(SEED)
+
+    def subscription(limit: int) -> Fields:
+        until = {"until": f"symbol = 'X' and price >= {limit}"} if has_until else {}
+        return {"filter": f"symbol = 'X' and price < {limit}", "alert": RUN | {"per": ["symbol"]} | until}
+
+    subscriptions = {f"{rng.getrandbits(128):032x}": subscription(limit) for limit in range(THRESHOLDS)}
+    return Workload(subscriptions, lambda _: {"symbol": "X", "price": THRESHOLDS // 2}, TICKS)
+
+
+def _metrics(hosts: int, policy: Fields | None, include_event: bool = False) -> Workload:
+    """Return events that match neither 100 plain subscriptions nor one with the policy."""
+    rng = random.Random(SEED)
+    subscriptions: dict[str, Fields] = {f"s{n}": {"filter": f"region = 'r{n}' and load > 100"} for n in range(100)}
+    if policy is not None:
+        subscriptions["alert"] = {"filter": "load > 100", "alert": policy | {"per": ["host"]}}
+
+    def event(number: int) -> Fields:
+        measured = {name: rng.randrange(100) for name in ("load", "memory", "disk")}
+        return {"host": f"host-{rng.randrange(hosts)}", "region": f"r{number % 100}", "text": "x" * 100} | measured
+
+    return Workload(subscriptions, event, include_event=include_event)
+
+
+def _firing() -> Workload:
+    policy = {"per": ["user"], "cooldown": "1h"}
+    subscriptions = {f"s{n}": {"filter": f"group = {n}", "alert": policy} for n in range(100)}
+    return Workload(subscriptions, lambda number: {"group": number % 100, "user": f"user-{number}"})
+
+
+def _distinct(count: int) -> Workload:
+    rng, policy = random.Random(SEED), {"count": count, "within": "1h", "distinct": "port"}
+    return Workload({"s": {"filter": "port exists", "alert": policy}}, lambda _: {"port": rng.randrange(20_000)})
+
+
+WORKLOADS: dict[str, Callable[[], Workload]] = {
+    "thresholds": lambda: _thresholds(False),
+    "thresholds with until": lambda: _thresholds(True),
+    "firing": _firing,
+    "no policy": lambda: _metrics(100, None),
+    "never matches": lambda: _metrics(100, RUN),
+    "never matches, many keys": lambda: _metrics(100_000, RUN),
+    "never matches, with bodies": lambda: _metrics(100, {"on_change": True}, include_event=True),
+    "distinct 10": lambda: _distinct(10),
+    "distinct 1000": lambda: _distinct(1_000),
+}
+
+
+def measure_rounds(workload: Workload, folder: Path) -> Iterator[Cost]:
+    """Yield the cost of one micro-batch after another. A first one fills the state."""
+    task, applying = _index(workload, str(folder / "index")), _Stage(folder)
+    snapshot = index_reader(task.index).at(task.version)
+    segments = [(live.segment, live.dead) for live in snapshot.segments if live.segment.info.alerts]
+    changes = ChangeTracker().compare(segments, SimpleNamespace(ids=list, get=lambda _: None))
+    applying.apply(alert_log.CHANGES_KEY, msgspec.msgpack.encode(alert_log.ChangeList(1, *changes)))
+    for start in range(0, sys.maxsize, workload.events):
+        records = _records(workload, range(start, start + workload.events))
+        began = time.thread_time()
+        output = list(match_batches(task, iter([records])))
+        worker, keys = time.thread_time() - began, [row for part in output for row in _log_keys(part)]
+        values, applying.alerts, began = values_of(output, Kind.ALERT_LOG), 0, time.thread_time()
+        for key, value in zip(keys, values, strict=True):
+            applying.apply(key, value)
+        applying.end_round()
+        totals = 1e6 * worker, 1e6 * (time.thread_time() - began), sum(map(len, values)), applying.alerts
+        if start:
+            yield Cost(*(total / workload.events for total in totals))
+
+
+class _Stage:
+    """The real stage, with a producer that only counts the alerts."""
+
+    def __init__(self, folder: Path) -> None:
+        self.alerts, self._offset = 0, 0
+        instruments = Instruments("").alerts
+        instruments.transaction = lambda _: None
+        context = stage.StageContext(
+            load_settings(None, [], {}), Encoding(), folder, IndexProgress(0, {}), instruments, print
+        )
+        self._stage = stage.AlertStage(context, self, Position("", 0))  # type: ignore[arg-type]
+
+    def apply(self, key: bytes, value: bytes) -> None:
+        self._offset += 1
+        self._stage._apply(stage.Message(self._offset, key, value))  # type: ignore[attr-defined]
+
+    def end_round(self) -> None:
+        rules = (2,) if "rules" in alert_log.Marker.__struct_fields__ else ()
+        self.apply(alert_log.MARKER_KEY, msgspec.msgpack.encode((0, 0, 10**10, *rules)))
+
+    def commit(self, rows: list[Any], *_: object) -> None:
+        self.alerts += len(rows)
+
+
+def _index(workload: Workload, index: str) -> MatchTask:
+    records = {
+        id_: decode_subscription(id_, json.dumps(fields).encode()) for id_, fields in workload.subscriptions.items()
+    }
+    parts = write_shards(IndexTask(index, "", None, None), 0, records)  # type: ignore[arg-type]
+    version = IndexWriter(index).publish([part.segment for part in parts if part.segment], [], {})
+    spool = SpoolPlan(index, sys.maxsize)
+    return MatchTask(index, version, "events", Decoding(), 0, "match", workload.include_event, spool)
+
+
+def _records(workload: Workload, numbers: range) -> pa.RecordBatch:
+    columns = {
+        "key": pa.array([b"key-%d" % (number % 100) for number in numbers]),
+        "value": pa.array([msgspec.json.encode(workload.event(number)) for number in numbers]),
+        "partition": pa.array([0] * len(numbers), pa.int32()),
+        "offset": pa.array(numbers, pa.int64()),
+        "millis": pa.array([1_700_000_000_000 + number // 10 for number in numbers]),
+    }
+    return pa.record_batch(columns)
+
+
+def _log_keys(batch: pa.RecordBatch) -> list[bytes]:
+    pairs = zip(batch.column("kind").to_pylist(), batch.column("key").to_pylist(), strict=True)
+    return [key for kind, key in pairs if kind == Kind.ALERT_LOG]
+
+
+def main() -> None:
+    """Answer each line of the input."""
+    stage.MIN_SNAPSHOT_BYTES = math.inf  # type: ignore[assignment]
+    rounds: dict[str, Iterator[Cost]] = {}
+    with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as folder:
+        for name in map(str.strip, sys.stdin):
+            if name not in rounds:
+                rounds[name] = measure_rounds(WORKLOADS[name](), Path(tempfile.mkdtemp(dir=folder)))
+            print(json.dumps(next(rounds[name])), flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,93 @@
+"""A subscription as the alert state knows it, and its row in the rules."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterable
+from functools import lru_cache
+from typing import NamedTuple
+
+import msgspec
+import numpy as np
+
+from tocsin.index.alerts import layout as at
+from tocsin.index.reference.alert_oracle import RETENTION
+from tocsin.schemas.alerts import AlertPolicy, LeastChange, decode_policy
+
+_MASK_BITS, _BITS_PER_NAME = 62, 3
+
+POLICY_COLUMNS = (
+    *(at.KIND, at.LIFETIME, at.COOLDOWN, at.COUNT, at.WITHIN, at.FOR, at.REPEAT, at.HAS_UNTIL, at.SILENCE),
+    *(at.RESOLVED, at.DIRECTION, at.AMOUNT, at.IS_PERCENTAGE),
+)
+DEFINED_COLUMNS = (*POLICY_COLUMNS, at.NOT_BEFORE, at.NOT_AFTER, at.COMPARED, at.IS_PAUSED, at.IS_LIVE)
+
+
+class Definition(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A subscription with a policy, without its filter. The texts are as in a segment's columns.
+
+    The job stores it in Kafka as a MessagePack array, so a new field needs a default and goes last. ``compared`` is the
+    `attribute_mask` of what the filter compares, if any event of a key can end its runs.
+    """
+
+    id: bytes
+    policy: bytes
+    labels: bytes = b""
+    topic: bytes = b""
+    not_before: int | None = None
+    not_after: int | None = None
+    paused: bool = False
+    compared: int = 0
+
+
+class CompiledPolicy(NamedTuple):
+    """A policy's bytes, which many subscriptions share, its options and identity, and its `POLICY_COLUMNS`."""
+
+    encoded: bytes
+    options: AlertPolicy
+    identity: AlertPolicy
+    row: tuple[int, ...]
+
+
+@lru_cache(4096)
+def compile_policy(encoded: bytes) -> CompiledPolicy:
+    """Decode a policy."""
+    p = decode_policy(encoded)
+    direction, amount, is_percentage = p.least_change or LeastChange(0, 0.0, False)
+    row = _kind(p), p.longest + RETENTION, p.cooldown, p.count, p.within, p.for_, p.repeat, bool(p.until), p.silence
+    change = direction, int(np.float64(amount).view(np.int64)), is_percentage
+    return CompiledPolicy(encoded, p, p.identity, (*row, p.resolved, *change))
+
+
+def keeps_state(old: Definition, new: Definition) -> bool:
+    """Return whether an edit leaves the policy's identity as it is."""
+    return old.policy == new.policy or compile_policy(old.policy).identity == compile_policy(new.policy).identity
+
+
+def defined_row(definition: Definition) -> tuple[int, ...]:
+    """Return a subscription's `DEFINED_COLUMNS`."""
+    start = at.NEVER if definition.not_before is None else definition.not_before
+    end = -at.NEVER if definition.not_after is None else definition.not_after
+    return *compile_policy(definition.policy).row, start, end, definition.compared, definition.paused, 1
+
+
+def attribute_mask(names: Iterable[str]) -> int:
+    """Return a Bloom filter of attribute names. If a mask has a bit that another lacks, so has its set of names."""
+    mask = 0
+    for name in names:
+        mask |= _name_mask(name)
+    return mask
+
+
+@lru_cache(4096)
+def _name_mask(name: str) -> int:
+    hashed = zlib.crc32(name.encode(errors="surrogatepass"))
+    return sum({1 << hashed // _MASK_BITS**place % _MASK_BITS for place in range(_BITS_PER_NAME)})
+
+
+def _kind(policy: AlertPolicy) -> int:
+    if policy.count:
+        return at.COUNTS_VALUES if policy.distinct else at.COUNTS_MATCHES
+    if policy.on_change:
+        return at.FOLLOWS_RUNS
+    return at.AWAITS_SILENCE if policy.silence else at.COMPARES_VALUES if policy.changed else at.EACH_MATCH

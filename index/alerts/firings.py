@@ -1,0 +1,171 @@
+"""The output of the alert state: alerts in columns, and the open runs and silences."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Literal, NamedTuple, cast
+
+import numpy as np
+import numpy.typing as npt
+
+from tocsin.index.alerts import columns as col
+from tocsin.index.alerts import layout as at
+from tocsin.index.alerts.batch import AlertBatch, AlertEvents, empty_rows
+from tocsin.index.alerts.compaction import are_needed
+from tocsin.index.alerts.definitions import Definition, compile_policy
+from tocsin.index.alerts.keys import scatter_rows
+from tocsin.index.alerts.last_match import NO_PARTITION, decode_last_matches, stored_key
+from tocsin.index.alerts.layout import Int64s, Tables
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.schemas.records import AlertStatus
+
+STATUSES: tuple[AlertStatus, ...] = ("firing", "silent", "resolved")
+"""By their numbers in `tocsin.index.alerts.layout`."""
+
+FIELDS = 9
+CAUSE, SUBSCRIPTION, STATUS, SCORE, INCIDENT, EVENT, KEY, REFERENCE, IS_UNMATCHED = range(FIELDS)
+"""The columns of `Firings`. ``CAUSE`` is the event's position among the processed ones, or -1 for the clock.
+``INCIDENT`` is 0 if there is none. ``IS_UNMATCHED`` is set if the cited event matches neither filter."""
+
+_REFERENCE_HEAD = 16
+"""The digest and the double before the JSON of a reference."""
+
+_POSITION_BITS = 53
+"""An expected key's position has this many bits, which every JSON reader keeps."""
+
+
+class Firings(NamedTuple):
+    """Alerts, by cause and then by id, or by deadline.
+
+    Attributes
+    ----------
+    columns
+        int64 [FIELDS, alerts]. ``REFERENCE`` is negative if there is none.
+    subscriptions, events, keys, references
+        What the columns refer to. For ``silent``, the event is the last match, without its body and headers.
+    """
+
+    columns: Int64s
+    subscriptions: list[Definition]
+    events: AlertEvents
+    keys: ByteRows
+    references: ByteRows
+
+    @property
+    def size(self) -> int:
+        """The number of alerts."""
+        return int(self.columns.shape[1])
+
+    def part(self, start: int, stop: int) -> Firings:
+        """Return the alerts ``start`` to ``stop``."""
+        return self._replace(columns=self.columns[:, start:stop])
+
+
+class OpenIncident(NamedTuple):
+    """An open run or silence. ``key`` is JSON, or empty if it is not known."""
+
+    subscription: Definition
+    key: bytes
+    status: Literal["firing", "pending", "silent"]
+    since: int
+    incident: int
+
+
+class Output:
+    """Collects the output of kernel calls for whole events. It copies the texts, because a compaction moves them."""
+
+    def __init__(self) -> None:
+        self._rows: list[Int64s] = []
+        self._texts: list[bytes] = []
+
+    def take(self, tables: Tables) -> None:
+        """Add the output of one call."""
+        if count := tables.counters[at.OUTPUTS]:
+            rows = tables.output[:count].copy()
+            with_text = np.flatnonzero(rows[:, at.OUT_BLOB] != at.NONE)
+            texts = read_texts(tables, rows[with_text, at.OUT_BLOB])
+            rows[with_text, at.OUT_BLOB] = len(self._texts) + np.arange(len(texts))
+            self._rows.append(rows)
+            self._texts += texts
+
+    def firings(
+        self, definitions: Sequence[Definition | None], batch: AlertBatch | None = None, causes: Int64s | None = None
+    ) -> Iterator[Firings]:
+        """Yield the alerts, if there are any. ``causes`` has the event and the position of each group of the batch."""
+        if not self._rows:
+            return
+        out = np.concatenate(self._rows).T
+        columns = np.zeros((FIELDS, out.shape[1]), np.int64)
+        columns[[STATUS, SCORE, INCIDENT]] = out[[at.OUT_STATUS, at.OUT_SCORE, at.OUT_INCIDENT]]
+        subscriptions, columns[SUBSCRIPTION] = _sorted_subscriptions(definitions, out[at.OUT_SLOT])
+        is_silent = out[at.OUT_STATUS] == at.SILENT
+        compared = np.flatnonzero(~is_silent & (out[at.OUT_BLOB] != at.NONE))
+        references = ByteRows.of([self._texts[text][_REFERENCE_HEAD:] for text in out[at.OUT_BLOB, compared].tolist()])
+        columns[REFERENCE], columns[CAUSE] = scatter_rows(references, compared, len(is_silent)).codes, -1
+
+        keys, events = empty_rows(0), AlertEvents.bare(np.zeros((col.EVENT_COLUMNS, 0), np.int64))
+        if batch is not None and causes is not None:
+            groups = out[at.OUT_GROUP]
+            columns[CAUSE], columns[IS_UNMATCHED] = causes[1, groups], batch.groups[col.ROLE, groups] == col.OBSERVED
+            cited, columns[EVENT] = np.unique(causes[0, groups], return_inverse=True)
+            keys, events, columns[KEY] = batch.keys, batch.events.take(cited), batch.groups[col.KEY, groups]
+        if len(silent := np.flatnonzero(is_silent)):
+            own = [subscriptions[number] for number in columns[SUBSCRIPTION, silent].tolist()]
+            last_keys, last_events = self._last_matches(out[:, silent], own)
+            numbers = np.arange(len(silent))
+            columns[KEY, silent], columns[EVENT, silent] = len(keys) + numbers, events.size + numbers
+            keys, events = ByteRows.concatenate([keys, last_keys]), AlertEvents.concatenate([events, last_events])
+        if batch is not None:
+            order = np.argsort(columns[CAUSE] * len(subscriptions) + columns[SUBSCRIPTION], kind="stable")
+            columns = columns.take(order, axis=1)
+        yield Firings(columns, subscriptions, events, keys, references)
+
+    def _last_matches(self, out: Int64s, subscriptions: list[Definition]) -> tuple[ByteRows, AlertEvents]:
+        """Return what some silences cite. For an expected key that is the start of the wait, at a unique position."""
+        keys, events = decode_last_matches([self._texts[text] for text in out[at.OUT_BLOB].tolist()])
+        for row in np.flatnonzero(events.columns[col.PARTITION] == NO_PARTITION).tolist():
+            start = out[at.OUT_DEADLINE, row] - compile_policy(subscriptions[row].policy).options.silence
+            position = out[at.OUT_INCIDENT, row] >> 1 & (1 << _POSITION_BITS) - 1
+            events.columns[[col.TIME, col.TIMESTAMP, col.OFFSET], row] = start, start, position
+        return keys, events
+
+
+def list_incidents(
+    tables: Tables, definitions: Sequence[Definition | None], is_chosen: npt.NDArray[np.bool_]
+) -> Iterator[OpenIncident]:
+    """Yield the open runs and silences of the chosen slots. A subscription that is paused or has ended has none."""
+    rules, entries = tables.rules[: len(is_chosen)], tables.entries[: tables.counters[at.ENTRIES]]
+    is_active = is_chosen & (rules[:, at.IS_PAUSED] == 0) & (rules[:, at.NOT_AFTER] >= tables.counters[at.CLOCK])
+    is_open = entries[:, at.FLAGS] & (at.OPEN | at.IS_SILENT) != 0
+    entries = entries[is_open & is_active[entries[:, at.SLOT]] & are_needed(tables)]
+    columns = entries[:, [at.SLOT, at.FLAGS, at.STARTED, at.DEADLINE, at.INCIDENT]].tolist()
+    texts = read_texts(tables, entries[:, at.BLOB])
+    for (slot, flags, started, deadline, incident), text in zip(columns, texts, strict=True):
+        subscription = cast(Definition, definitions[slot])
+        if flags & at.IS_SILENT:
+            yield OpenIncident(subscription, text and stored_key(text), "silent", deadline, incident)
+        else:
+            yield OpenIncident(
+                subscription, text, "firing" if flags & at.HAS_NOTIFIED else "pending", started, incident
+            )
+
+
+def format_incident(incident: int) -> str:
+    """Return an incident's id as 16 hexadecimal digits."""
+    return incident.to_bytes(8, "little", signed=True).hex()
+
+
+def read_texts(tables: Tables, blobs: Int64s) -> list[bytes]:
+    """Return the text in each blob, or nothing for `NONE` and for an empty one."""
+    has_text = (blobs != at.NONE) & (tables.arena[blobs + 1] > 0)
+    starts, sizes = 8 * (blobs + at.BLOB_HEADER + 1), np.where(has_text, tables.arena[blobs + at.BLOB_HEADER], 0)
+    data = tables.arena_bytes.data
+    return [data[start : start + size].tobytes() for start, size in zip(starts.tolist(), sizes.tolist(), strict=True)]
+
+
+def _sorted_subscriptions(definitions: Sequence[Definition | None], slots: Int64s) -> tuple[list[Definition], Int64s]:
+    """Return the distinct subscriptions in some slots, by id, and each slot's index among them."""
+    distinct, codes = np.unique(slots, return_inverse=True)
+    subscriptions = cast(list[Definition], [definitions[slot] for slot in distinct.tolist()])
+    order = sorted(range(len(subscriptions)), key=[subscription.id for subscription in subscriptions].__getitem__)
+    return [subscriptions[place] for place in order], np.argsort(order)[codes]

@@ -1,0 +1,65 @@
+"""Kernels for the window of a ``count`` policy: a blob of (value, time) pairs in order of time."""
+
+from __future__ import annotations
+
+from tocsin.index.alerts import layout as at
+from tocsin.index.alerts.layout import BLOB_HEADER, NONE
+from tocsin.index.alerts.storage import allocate_blob
+from tocsin.index.jit.kernel import inlined, kernel
+
+
+@kernel
+def add_to_window(value, time, entry, tables):  # type: ignore[no-untyped-def]
+    """Keep the newest time of the ``count`` newest values. Older values cannot decide whether a match is due."""
+    arena, blob, slot = tables.arena, tables.entries[entry, at.BLOB], tables.entries[entry, at.SLOT]
+    most, length = 2 * tables.rules[slot, at.COUNT], 0 if blob == NONE else arena[blob + 1]
+    first, replaced = blob + BLOB_HEADER, NONE
+    if tables.rules[slot, at.KIND] == at.COUNTS_VALUES:
+        for pair in range(first, first + length, 2):
+            if arena[pair] == value:
+                replaced = pair
+                break
+    if replaced == NONE and length == most:
+        replaced = first
+    if replaced != NONE:
+        if time > arena[replaced + 1]:
+            _move_up(value, time, replaced, first + length, arena)
+        return
+    if blob == NONE or length == arena[blob]:
+        blob = allocate_blob(min(most, max(4, 2 * length)), entry, tables)
+        for word in range(length):
+            arena[blob + BLOB_HEADER + word] = arena[first + word]
+    _move_down(value, time, blob + BLOB_HEADER + length, blob + BLOB_HEADER, arena)
+    arena[blob + 1] = length + 2
+
+
+@kernel
+def trim_window(blob, within, arena):  # type: ignore[no-untyped-def]
+    """Drop the times at or before the newest one minus ``within``, and return how many remain."""
+    if blob == NONE or not arena[blob + 1]:
+        return 0
+    first, length, dropped = blob + BLOB_HEADER, arena[blob + 1], 0
+    while arena[first + dropped + 1] <= arena[first + length - 1] - within:  # the newest pair ends the loop
+        dropped += 2
+    for word in range(first, first + length - dropped if dropped else first):
+        arena[word] = arena[word + dropped]
+    arena[blob + 1] = length - dropped
+    return (length - dropped) // 2
+
+
+@inlined
+def _move_up(value, time, free, stop, arena):  # type: ignore[no-untyped-def]
+    """Insert a pair at or after a free place."""
+    while free + 2 < stop and arena[free + 3] < time:
+        arena[free], arena[free + 1] = arena[free + 2], arena[free + 3]
+        free += 2
+    arena[free], arena[free + 1] = value, time
+
+
+@inlined
+def _move_down(value, time, free, first, arena):  # type: ignore[no-untyped-def]
+    """Insert a pair at or before a free place."""
+    while free > first and arena[free - 1] > time:
+        arena[free], arena[free + 1] = arena[free - 2], arena[free - 1]
+        free -= 2
+    arena[free], arena[free + 1] = value, time

@@ -1,0 +1,63 @@
+"""Tells how far the alerts are behind, and why."""
+
+from __future__ import annotations
+
+import math
+import time
+from typing import NamedTuple
+
+from tocsin.stream.common.offsets import Offsets, SourceTopics
+from tocsin.stream.common.wording import LogFunction
+from tocsin.stream.kafka.clients import BrokerMetadata
+
+NOTICEABLE_SECONDS = 30.0
+"""A shorter delay is only a metric."""
+
+REMINDER_SECONDS = 60.0
+
+
+class Delays(NamedTuple):
+    """The age of the oldest round that the stage has not applied, how long the clock has been held, and by what."""
+
+    stage_seconds: float = 0.0
+    clock_seconds: float = 0.0
+    stage_cause: str = ""
+    clock_cause: str = ""
+
+    def describe(self) -> list[str]:
+        """Return a sentence for each noticeable delay."""
+        stage = f"the alert stage is {self.stage_seconds:,.0f} s behind, because {self.stage_cause}"
+        clock = f"the alert clock has been held for {self.clock_seconds:,.0f} s, so silences wait: {self.clock_cause}"
+        delays = (self.stage_seconds, stage), (self.clock_seconds, clock)
+        return [text for seconds, text in delays if seconds >= NOTICEABLE_SECONDS]
+
+
+class DelayLog:
+    """Logs noticeable delays once a minute, and their end."""
+
+    def __init__(self, say: LogFunction) -> None:
+        self._say, self._said_at = say, -math.inf
+
+    def update(self, delays: Delays) -> None:
+        """Log what is due."""
+        sentences = delays.describe()
+        if sentences and time.monotonic() >= self._said_at + REMINDER_SECONDS:
+            self._said_at = time.monotonic()
+            for sentence in sentences:
+                self._say(f"warning: {sentence}")
+        elif not sentences and self._said_at > -math.inf:
+            self._said_at = -math.inf
+            self._say("the alerts have caught up")
+
+
+def find_clock_cause(ends: BrokerMetadata, topics: SourceTopics, committed: Offsets, awaited: Offsets) -> str:
+    """Return why the events below the ``awaited`` offsets are not committed. Both offsets are by slot."""
+    stable = topics.join({name: ends.of(name) for name in topics.names})
+    behind = [slot for slot, offset in sorted(awaited.items()) if committed.get(slot, 0) < offset]
+    if blocked := [slot for slot in behind if stable.get(slot, 0) < awaited[slot]]:
+        topic, partition = topics.locate(blocked[0])
+        return (
+            f"a producer has an open transaction in partition {partition} of {topic}, at offset "
+            f"{stable.get(blocked[0], 0):,}; end it, or wait for its transaction.timeout.ms"
+        )
+    return "the job has a backlog of events"

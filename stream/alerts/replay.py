@@ -1,0 +1,178 @@
+"""Derives the alert state and the alerts from the messages of the log, and from nothing else.
+
+A *round* is the messages up to the next marker. At the marker:
+
+1. Find the *watermark*: just before the earliest time that the partitions with unread events have reached, but not
+   before the clock. Without such partitions there is none.
+2. Merge the waiting events up to the watermark by time, and pass them through the state. The others keep waiting.
+3. Advance the clock.
+
+The rounds of release 0.2.0 have no watermark, and run under the rules of that release.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+import numpy as np
+
+from tocsin.index.alerts import columns as col
+from tocsin.index.alerts.definitions import keeps_state
+from tocsin.index.alerts.firings import Firings
+from tocsin.index.alerts.layout import CURRENT_RULES, FIRST_RULES, NEVER
+from tocsin.index.alerts.state import AlertState
+from tocsin.index.alerts.upgrade import upgrade_events
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.alerts.waiting import Waiting, WaitingEvents
+from tocsin.stream.common.offsets import Offsets
+from tocsin.stream.encoding import alert_log
+from tocsin.stream.encoding.alert_log import ChangeList, Marker, Matches, Message, Start
+
+
+class Progress(msgspec.Struct, array_like=True):
+    """By topic and partition, the offset and the time that the log has reached. Snapshots store it."""
+
+    offsets: dict[str, Offsets] = {}
+    times: dict[str, dict[int, int]] = {}
+
+
+class LogReplay:
+    """The state after some messages. Close it. Other threads may read its attributes.
+
+    Attributes
+    ----------
+    state, waiting, progress
+        Everything that later alerts depend on, if the last message was a marker.
+    run, last_change, rounds
+        The token of the latest run of the job, the number of its latest `ChangeList`, and the number of its markers.
+    marker
+        The marker that is being applied, or else the latest one.
+    notes
+        Messages for the job's log about the latest `Start`.
+    """
+
+    def __init__(self, folder: Path | None) -> None:
+        self.state, self.waiting, self.progress = AlertState(), WaitingEvents(folder), Progress()
+        self.run, self.last_change, self.rounds = "", 0, 0
+        self.marker: Marker | None = None
+        self.notes: list[str] = []
+        self._listed: set[bytes] | None = None
+        self._old_round = _OldRound(folder)
+
+    def apply(self, message: Message) -> Iterator[Firings]:
+        """Apply a message, and yield the alerts that it releases. Exhaust the iterator.
+
+        Raises
+        ------
+        TocsinError
+            A later release wrote the message.
+        """
+        offset, key, value = message
+        if key.startswith(alert_log.MATCHES_PREFIX):
+            self._add_matches(offset, alert_log.decode_matches(value))
+        elif key == alert_log.MARKER_KEY:
+            yield from self._end_round(alert_log.decode_marker(value))
+        elif key == alert_log.CHANGES_KEY:
+            changes = alert_log.decode_changes(value)
+            if changes.now is None:
+                yield from self._old_round.change(self.state, changes)
+            else:
+                self._change(offset, changes, changes.now)
+        elif key == alert_log.START_KEY:
+            self._start(alert_log.decode_start(value))
+        elif key.startswith(alert_log.OLD_EVENTS_PREFIX):
+            self._old_round.add(message)
+
+    def close(self) -> None:
+        """Discard the waiting events."""
+        self.waiting.close()
+        self._old_round.waiting.close()
+
+    def _start(self, start: Start) -> None:
+        self.notes, self._listed = [], set()
+        if (ahead := self.state.clock - start.now) > 0:
+            self.state.set_back(start.now - start.grace)
+            self.notes.append(
+                f"warning: the alert clock was {ahead / 1e6:,.0f} s ahead of this host's; setting it back"
+            )
+        known = self.progress.offsets
+        starts = ((topic, *position) for topic, offsets in start.offsets.items() for position in offsets.items())
+        if any(offset > known.get(topic, {}).get(partition, offset) for topic, partition, offset in starts):
+            self.state.restart_deadlines(start.now)
+            self.notes.append("events were skipped, so the pending deadlines of silence policies start again")
+        self.progress.offsets = start.offsets
+        self.last_change, self.rounds = 0, 0
+        self.run = start.run  # last, because it tells other threads that the attributes are this run's
+
+    def _change(self, offset: int, changes: ChangeList, now: int) -> None:
+        removed = changes.removed
+        if self._listed is not None:
+            self._listed.update(new.id for new in changes.changed)
+            if changes.completes:
+                removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
+        self.state.set_rules(CURRENT_RULES)
+        self.state.update(changes.changed, removed, since=offset)
+        self.state.start_deadlines(now)
+        self.last_change = changes.number
+
+    def _add_matches(self, offset: int, matches: Matches) -> None:
+        stream = matches.topic, matches.partition, matches.shard
+        self.waiting.limit(stream, matches.earliest)
+        if matches.batch:
+            self.waiting.add(Waiting(stream, offset, (0, 0), matches.first), matches.batch)
+        self.progress.offsets.setdefault(matches.topic, {})[matches.partition] = matches.end
+        self.progress.times.setdefault(matches.topic, {})[matches.partition] = matches.reached
+
+    def _end_round(self, marker: Marker) -> Iterator[Firings]:
+        if marker.rules > CURRENT_RULES:
+            raise TocsinError(
+                f"the alert log has a round with version {marker.rules} of the rules, and this release knows versions "
+                f"up to {CURRENT_RULES}; install the release that wrote it, or a later one"
+            )
+        state, self.marker = self.state, marker
+        state.set_rules(marker.rules, marker.grace)
+        state.set_conditions(marker.now, marker.memory_bytes)
+        yield from self._old_round.end(state)
+        state.set_rules(marker.rules)
+        reached = (self.progress.times.get(topic, {}).get(partition, NEVER) for topic, partition in marker.unread)
+        watermark = max(min(reached, default=-NEVER) - 1, marker.clock, state.clock)
+        for batch, order in self.waiting.release(watermark):
+            yield from state.process(batch, order)
+        yield from state.advance(marker.clock)
+        self.progress.offsets |= marker.offsets
+        self.rounds += 1
+
+
+class _OldRound:
+    """The open round of release 0.2.0, which took the earliest of the partitions' next events."""
+
+    def __init__(self, folder: Path | None) -> None:
+        self.waiting = WaitingEvents(folder)
+        self._newest: dict[bytes, int] = {}
+        self._removed: set[bytes] = set()
+
+    def add(self, message: Message) -> None:
+        batch = upgrade_events(message.value)
+        order = batch.events.columns[col.ORDER]
+        order[:] = np.maximum.accumulate(batch.events.columns[col.TIME]).clip(self._newest.get(message.key, NEVER))
+        self._newest[message.key] = int(order[-1])
+        stream = message.key.decode(), 0, 0
+        self.waiting.add(Waiting(stream, message.offset, (0, 0), int(order[0])), batch.encode())
+
+    def change(self, state: AlertState, changes: ChangeList) -> Iterator[Firings]:
+        """Apply changes. A new policy ends the round, whose matches must not count for it."""
+        state.set_rules(FIRST_RULES)
+        state.update((), changes.removed)
+        self._removed.update(changes.removed)
+        if any(new.id in self._removed or not keeps_state(state.get(new.id) or new, new) for new in changes.changed):
+            yield from self.end(state)
+        state.update(changes.changed)
+
+    def end(self, state: AlertState) -> Iterator[Firings]:
+        self._newest, self._removed = {}, set()
+        if self.waiting.size:
+            state.set_rules(FIRST_RULES)
+            for batch, order in self.waiting.release(-NEVER):
+                yield from state.process(batch, order)

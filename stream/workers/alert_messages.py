@@ -1,0 +1,135 @@
+"""Turns a task's matches of subscriptions with policies into messages of the alert log."""
+
+from __future__ import annotations
+
+from functools import partial
+from time import time_ns
+from typing import NamedTuple
+
+import msgspec
+import numpy as np
+import numpy.typing as npt
+import pyarrow as pa
+
+from tocsin.index.alerts import columns as col
+from tocsin.index.alerts.batch import AlertBatch, AlertEvents, empty_rows
+from tocsin.index.alerts.builder import BatchBuilder, event_columns
+from tocsin.index.alerts.keys import scatter_rows
+from tocsin.index.alerts.matching import PolicyMatches
+from tocsin.index.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.columns.joined_rows import Lookup, join
+from tocsin.index.search.reader import Snapshot
+from tocsin.index.segments.shards import Shard
+from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
+from tocsin.stream.common.arrow_columns import from_arrow
+from tocsin.stream.encoding.alert_log import MAX_AHEAD, Matches, decode_matches
+from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS
+from tocsin.stream.workers.match_task import MatchedBlock, MatchTask
+from tocsin.stream.workers.notifications import event_payloads
+from tocsin.stream.workers.record_headers import original_timestamps
+
+MESSAGE_BYTES = 2_000_000
+"""A message ends with the block that takes it past this size. The stage holds one of every partition in memory."""
+
+BLOCK_BYTES = 8_000_000
+"""A block has at most this many bytes of keys and values, unless it is one record."""
+
+TRUSTED_RECORDS = 4
+"""A partition has reached the earliest time of this many last records, because a single one can be far ahead."""
+
+Flags = npt.NDArray[np.bool_]
+
+
+class Finished(NamedTuple):
+    """A message, the offset of its first record, and its matches by id."""
+
+    message: Matches
+    start: int
+    ids: ByteRows
+    matches: Int64s
+
+
+class MessageWriter:
+    """Collects consecutive blocks of one partition in a message."""
+
+    def __init__(self, task: MatchTask, snapshot: Snapshot, shard: Shard | None) -> None:
+        self._task, self._shard = task, shard or Shard(0, 1)
+        self._builder = BatchBuilder(snapshot, task.hides_unmatched)
+        self._offsets: list[Int64s] = []
+        self._times: list[Int64s] = []
+        self._partition = -1
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the message should end."""
+        return self._builder.nbytes >= MESSAGE_BYTES
+
+    def add(self, records: pa.RecordBatch, rows: Int64s, block: MatchedBlock, matches: PolicyMatches) -> None:
+        """Add some records, of which those at ``rows`` are the events of a block."""
+        now = time_ns() // 1000
+        self._partition = records.column("partition")[0].as_py()
+        self._offsets.append(records.column("offset").to_numpy())
+        self._times.append(times := _alert_times(records.column("millis").to_numpy(), now))
+        if originals := original_timestamps(records):
+            times = times.copy()
+            times[list(originals)] = np.minimum(times[list(originals)], _alert_times([*originals.values()], now))
+        self._builder.add(matches, partial(self._describe, block, times[rows], self._offsets[-1][rows]))
+
+    def finish(self) -> Finished:
+        """Return the message. At least one block must have been added."""
+        offsets, times = np.concatenate(self._offsets), np.concatenate(self._times)
+        order = np.minimum.accumulate(times[::-1])[::-1]  # a record waits no longer than its successor
+        source = self._task.topic, self._partition, self._shard.number
+        message = Matches(*source, int(offsets[-1]) + 1, int(order[0]), int(order[-TRUSTED_RECORDS:][0]))
+        if (built := self._builder.finish()) is None:
+            return Finished(message, int(offsets[0]), empty_rows(0), np.zeros(0, np.int64))
+        batch, matches = built
+        columns = batch.events.columns
+        columns[col.ORDER] = order[np.searchsorted(offsets, columns[col.OFFSET])]
+        message = msgspec.structs.replace(message, first=int(columns[col.ORDER, 0]), batch=batch.encode())
+        matched = np.flatnonzero(matches)
+        return Finished(message, int(offsets[0]), batch.ids.take(matched), matches[matched])
+
+    def _describe(
+        self, block: MatchedBlock, times: Int64s, offsets: Int64s, rows: Int64s, need_key: Flags, need_body: Flags
+    ) -> AlertEvents:
+        assert block.batch is not None
+        columns, keys = event_columns(block.block, rows), block.batch.column("key")
+        columns[col.TIME], columns[col.OFFSET], columns[col.PARTITION] = times[rows], offsets[rows], self._partition
+        columns[col.SHARD], columns[col.SHARDS] = self._shard
+        events = AlertEvents.bare(columns, [self._task.topic])
+        if keys.null_count < len(keys) and need_key.any():
+            columns[col.HAS_KEY] = need_key & keys.is_valid().to_numpy(zero_copy_only=False)[rows]
+            events = events._replace(record_keys=join(Lookup(from_arrow(keys), np.where(need_key, rows, -1))))
+        if len(cited := np.flatnonzero(need_body)):
+            bodies, headers = (
+                events.bodies if texts is None else join(scatter_rows(texts, cited, len(rows)))
+                for texts in event_payloads(self._task, block, rows[cited].astype(np.int32))
+            )
+            events = events._replace(bodies=bodies, headers=headers)
+        return events
+
+
+def records_that_fit(records: pa.RecordBatch) -> int:
+    """Return how many of some records have at most `BLOCK_BYTES`, but at least 1."""
+    if records.nbytes <= BLOCK_BYTES:
+        return int(records.num_rows)
+    ends = from_arrow(records.column("key")).offsets + from_arrow(records.column("value")).offsets
+    return max(1, int(np.searchsorted(ends, BLOCK_BYTES, side="right")) - 1)
+
+
+def without_events(value: bytes, offsets: list[int]) -> bytes:
+    """Return an encoded message in which the events at these offsets have no effect."""
+    if not (message := decode_matches(value)).batch:
+        return value
+    batch = AlertBatch.decode(message.batch)
+    columns = batch.events.columns
+    batch.groups[col.ROLE, np.repeat(np.isin(columns[col.OFFSET], offsets), columns[col.GROUPS])] = col.IGNORED
+    return msgspec.msgpack.encode(msgspec.structs.replace(message, batch=batch.encode()))
+
+
+def _alert_times(millis: Int64s | list[int], now: int) -> Int64s:
+    """Like `tocsin.stream.encoding.alert_log.alert_time`, for timestamps in milliseconds."""
+    given = np.asarray(millis)
+    is_usable = (given != NO_TIMESTAMP) & (given >= GREGORIAN_MILLIS) & (given <= (now + MAX_AHEAD) // 1000)
+    return np.where(is_usable, given * 1000, now)

@@ -1,0 +1,248 @@
+"""The workers and the replay of their log give the oracle's alerts, however the micro-batches are cut."""
+
+import json
+import random
+from collections import Counter, defaultdict
+from itertools import accumulate
+
+import pytest
+
+from tests.support.alert_workload import (
+    MINUTE,
+    as_oracle_alert,
+    random_event,
+    random_filter,
+    random_policy,
+    vary_policy,
+)
+from tests.support.stream.local_log import LocalLog
+from tocsin.index.alerts import steps
+from tocsin.index.alerts.batch import AlertBatch
+from tocsin.index.alerts.layout import CURRENT_RULES
+from tocsin.index.reference.alert_oracle import AlertOracle
+from tocsin.schemas.codecs.json_codec import decode_event
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.alerts import spool, waiting
+from tocsin.stream.encoding.alert_log import MARKER_KEY, MATCHES_PREFIX, Marker, decode_matches
+from tocsin.stream.workers import alert_messages, matcher
+from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
+
+SECOND = MINUTE // 60
+PARTITIONS = 3
+RUN = {"per": "k", "on_change": True, "resolved": True}
+PAIR = {"filter": "x = 1", "alert": {"per": "k", "count": 2, "within": "1m"}}
+QUIET = {"filter": "x = 1", "alert": {"per": "k", "silence": "1m", "resolved": True}}
+
+
+class Model:
+    """A job and the oracle, which see the same subscriptions and events. Keys are spread over all partitions."""
+
+    def __init__(self, seed, folder, shards):
+        self.rng, self.log, self.oracle = random.Random(seed), LocalLog(folder, PARTITIONS, shards), AlertOracle()
+        self.now, self.given, self.wanted = 1_000 * MINUTE, {}, []
+
+    def edit(self, count):
+        rng, edits = self.rng, {}
+        for id_ in [f"s{rng.randrange(16)}" for _ in range(count)]:
+            if id_ not in self.given or rng.random() < 0.3:
+                self.given[id_] = {"filter": random_filter(rng), "alert": random_policy(rng)}
+            fields = self.given[id_] | {"alert": vary_policy(rng, self.given[id_]["alert"])}
+            edits[id_] = None if rng.random() < 0.1 else fields | {"paused": rng.random() < 0.2}
+        for id_, subscription in self.log.subscribe(edits, self.now).items():
+            self.oracle.put(subscription) if subscription else self.oracle.remove(id_)
+        self.oracle.start_deadlines(self.now)
+
+    def live(self):
+        """One micro-batch that reads everything. Some producers are delayed, so timestamps do not ascend."""
+        events = self._publish(self.rng.randrange(30), [0, 0, 0, 0, 2 * SECOND, 2 * MINUTE], [1] * PARTITIONS)
+        ranked = []
+        for partition in range(PARTITIONS):
+            own = [event for event in reversed(events) if event[1][0] == partition]
+            ranked += zip(accumulate((time for time, _, _ in own), min), (event[1] for event in own), own, strict=True)
+        self._finish(event for _, _, event in sorted(ranked))
+
+    def backlog(self):
+        """A burst in one partition, and micro-batches that end anywhere. The result is that of time order."""
+        rng, log, clock = self.rng, self.log, max(self.oracle.clock, 0)
+        events = self._publish(150, [0], rng.sample([1, 2, 10], PARTITIONS))
+        for _ in range(rng.randrange(2, 9)):
+            ends = zip(log.committed, map(len, log.events), strict=True)
+            log.batch([min(start + rng.choice([0, 1, 5, 30]), end) for start, end in ends], clock)
+            if rng.random() < 0.3:
+                log.restart()
+        self._finish(sorted(events))
+
+    def _publish(self, count, delays, shares):
+        events = []
+        for partition in self.rng.choices(range(PARTITIONS), shares, k=count):
+            self.now += self.rng.choice([0, SECOND, 20 * SECOND])
+            event, time = random_event(self.rng), self.now - self.rng.choice(delays)
+            events.append((time, self.log.publish(partition, event, time), event))
+        return events
+
+    def _finish(self, events):
+        for time, origin, event in events:
+            self.wanted += self.oracle.process(decode_event(json.dumps(event).encode(), time), origin)
+        self.now += self.rng.choice([0, 3 * MINUTE])
+        self.log.batch(clock=self.now - 5 * SECOND)
+        self.wanted += self.oracle.advance(self.now - 5 * SECOND)
+
+
+def by_key(alerts):
+    grouped = defaultdict(list)
+    for alert in alerts:
+        grouped[alert.id, alert.key].append(alert)
+    return grouped
+
+
+@pytest.mark.parametrize(
+    ("seed", "shards"),
+    [(0, 1), (1, 3), *(pytest.param(seed, 1 + seed % 3, marks=pytest.mark.exhaustive) for seed in range(2, 20))],
+)
+def test_mixed_late_and_keyless_streams_give_the_oracles_alerts(seed, shards, tmp_path, monkeypatch):
+    monkeypatch.setattr(spool, "MEMORY_BYTES", 2_000)
+    monkeypatch.setattr(waiting, "MERGE_BYTES", 3_000)
+    monkeypatch.setattr(steps, "STEPS_AT_ONCE", 200)
+    monkeypatch.setattr(matcher, "EVENTS_PER_BLOCK", 6)
+    monkeypatch.setattr(alert_messages, "MESSAGE_BYTES", 2_000)
+    model = Model(seed, tmp_path, shards)
+    model.edit(30)
+    for _ in range(4):
+        model.backlog()
+        for _ in range(3):
+            model.edit(2)
+            model.live()
+    assert by_key(map(as_oracle_alert, model.log.alerts)) == by_key(model.wanted)
+    assert len(model.wanted) > 300
+    assert model.log.replay.waiting.size == 0
+    state = model.log.replay.state
+    listed = Counter((one.subscription.id.decode(), one.status, one.since) for one in state.incidents(state.ids()))
+    assert listed == Counter((one.id, one.status, one.since) for one in model.oracle.firing())
+
+
+def test_unmatched_events_advance_a_partition_and_one_that_is_read_holds_nothing_back(tmp_path):
+    log = LocalLog(tmp_path, 3)
+    log.subscribe({"s": {"filter": "x = 1", "alert": {"per": "k", "cooldown": "1m"}}})
+    for minute in range(20):
+        log.publish(0, {"x": 1, "k": minute}, minute * MINUTE)
+        log.publish(1, {"x": 0}, minute * MINUTE)
+    log.publish(2, {"x": 0}, 0)
+    log.batch([20, 10, 1])
+    assert 0 < len(log.alerts) < 10
+    log.batch([20, 11, 1], clock=15 * MINUTE)
+    assert len(log.alerts) == 16, "the watermark is never before the clock"
+    log.batch()
+    assert len(log.alerts) == 20
+
+
+def test_a_record_that_is_stamped_now_does_not_block_its_partition(tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"pair": PAIR})
+    log.publish(0, {"x": 1, "k": "other"}, 999 * MINUTE)
+    for minute in range(0, 100, 5):
+        for partition in (0, 1):
+            log.publish(partition, {"x": 1, "k": "a"}, minute * MINUTE)
+    for end in ([1, 0], [8, 12], None):
+        log.batch(end)
+    assert len(log.alerts) == 20
+
+
+def test_waiting_matches_count_for_no_newer_policy(tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe(dict.fromkeys(["kept", "replaced", "paused"], run := {"filter": "x = 1", "alert": RUN}))
+    log.publish(0, {"x": 1, "k": "a"}, 5 * MINUTE)
+    log.publish(1, {}, 0)
+    log.batch([1, 0])
+    log.subscribe({"replaced": {"filter": "x = 1", "alert": RUN | {"epoch": "2"}}, "paused": run | {"paused": True}})
+    log.subscribe({"paused": run})
+    log.batch()
+    assert log.statuses() == [("kept", "firing", 0)]
+
+
+def test_a_producer_that_is_always_late_causes_one_alert(tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"s": QUIET})
+    for minute in range(10, 20):
+        for sensor in range(10):
+            log.publish(0, {"x": 1, "k": sensor}, (minute - 2) * MINUTE)
+        log.batch(clock=minute * MINUTE)
+    assert [status for _, status, _ in log.statuses()] == ["silent"] * 10
+    assert log.replay.state.totals.late == 90
+
+
+def test_deadlines_start_again_after_a_skipped_backlog_and_a_clock_that_is_ahead_is_set_back(tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"s": QUIET})
+    for key in "ab":
+        log.publish(0, {"x": 1, "k": key}, 0)
+    log.batch()
+    log.committed[1] = 1 + log.publish(1, {"x": 1, "k": "a"}, 59 * MINUTE)[1]
+    log.restart(60 * MINUTE)
+    log.publish(0, {"x": 1, "k": "a"}, 60 * MINUTE + 30 * SECOND)
+    log.batch(clock=61 * MINUTE)
+    assert log.statuses() == [("s", "silent", 1)]
+
+    log.batch(clock=999 * MINUTE)
+    log.restart(70 * MINUTE)
+    assert ["ahead" in note for note in log.replay.notes] == [True]
+    log.publish(0, {"x": 1, "k": "b"}, 70 * MINUTE)
+    log.batch(clock=70 * MINUTE)
+    assert log.statuses()[2:] == [("s", "resolved", 3)]
+
+
+def test_a_replayed_dead_letter_has_its_original_time(tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"s": {"filter": "x = 1", "alert": RUN}})
+    log.publish(0, {"x": 1, "k": "a"}, 60 * MINUTE)
+    for original in (b"0", b"no time"):
+        log.publish(0, {"x": 0, "k": "a"}, 61 * MINUTE, headers=[(ORIGINAL_TIME_HEADER, original)])
+    log.batch()
+    assert log.statuses() == [("s", "firing", 0), ("s", "resolved", 2)]
+
+
+def test_an_expected_key_cites_a_position_of_its_own(tmp_path):
+    log, policy = LocalLog(tmp_path), {"per": "k", "silence": "1m", "expect": [{"k": "a"}, {"k": 1.0}]}
+    log.subscribe({"s": {"filter": "x = 1", "alert": policy}}, now=10 * MINUTE)
+    log.batch(clock=11 * MINUTE)
+    assert [n["alert"]["key"] for n in log.alerts] == [{"k": ["a"]}, {"k": [1]}]
+    first, second = (n["event"] for n in log.alerts)
+    assert 0 <= first.pop("offset") != second.pop("offset") < 2**53
+    assert first == second == {"topic": "events", "partition": -1, "key": None, "time": "1970-01-01T00:10:00.000Z"}
+
+
+@pytest.mark.parametrize(
+    ("policy", "hides", "logged", "resolved_shows"),
+    [
+        (RUN, False, [0, 1, 2], True),
+        (RUN, True, [0], False),
+        (RUN | {"resolved": False}, False, [0], None),
+        (RUN | {"until": "x = 0"}, True, [0, 1], True),
+        ({"silence": "1m"}, False, [], None),
+    ],
+)
+def test_a_body_is_logged_only_where_an_alert_can_show_it(policy, hides, logged, resolved_shows, tmp_path):
+    log = LocalLog(tmp_path, include_event=True, hides_unmatched=hides)
+    log.subscribe({"s": {"filter": "x = 1", "alert": policy}, "gone": {"filter": "y = 1", "alert": RUN}})
+    log.subscribe({"gone": None})
+    for x in (1, 0, 2):
+        log.publish(0, {"x": x, "k": "a"}, 0, key=b"secret")
+    log.batch()
+    (matches,) = [decode_matches(value) for _, key, value in log.messages if key.startswith(MATCHES_PREFIX)]
+    assert [row for row, body in enumerate(AlertBatch.decode(matches.batch).events.bodies) if body] == logged
+    shown = [("event_body" in n, n["event"]["key"] is not None) for n in log.alerts[1:]]
+    assert shown == [(resolved_shows, resolved_shows)] * (resolved_shows is not None)
+
+
+def test_a_hidden_event_stays_hidden_even_if_another_subscription_matches_it(tmp_path):
+    log = LocalLog(tmp_path, include_event=True, hides_unmatched=True)
+    log.subscribe({tenant: {"filter": f"tenant = '{tenant}'", "alert": RUN} for tenant in "ab"})
+    for tenant in "ab":
+        log.publish(0, {"tenant": tenant, "k": 1}, 0, key=tenant.encode())
+    log.batch()
+    shown = [(n["subscription"], n["event"]["key"], n.get("event_body", {}).get("tenant")) for n in log.alerts]
+    assert shown == [("a", "a", "a"), ("a", None, None), ("b", "b", "b")]
+
+
+def test_a_round_of_a_later_release_is_refused(tmp_path):
+    with pytest.raises(TocsinError, match="install the release that wrote it"):
+        LocalLog(tmp_path).write(MARKER_KEY, Marker(0, 0, 10**6, CURRENT_RULES + 1))
