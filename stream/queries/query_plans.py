@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -64,8 +63,6 @@ class QueryPlan:
         The polling interval while the topic is idle.
     size
         Adapts ``limit`` while the query runs; None keeps it fixed.
-    close
-        Releases the handler's resources after the query has stopped.
     """
 
     topic: str
@@ -76,7 +73,6 @@ class QueryPlan:
     batches: BatchFunction
     pause_ms: int
     size: BatchSize | None = None
-    close: Callable[[], None] = lambda: None
 
 
 @dataclass(frozen=True, eq=False)
@@ -145,9 +141,7 @@ class QueryPlans:
         )
         known = prepared.progress.indexed
         limit = job.max_subscriptions_per_batch
-        return replace(
-            self._plan(topic, known, limit, checkpoint, batches, SUBSCRIPTIONS_PAUSE_MS), close=batches.close
-        )
+        return self._plan(topic, known, limit, checkpoint, batches, SUBSCRIPTIONS_PAUSE_MS)
 
     def events(self) -> QueryPlan:
         """Plan the event query. A new checkpoint starts at the committed offsets, or else at ``events.start``."""

@@ -23,7 +23,7 @@ TIMEOUT_SECONDS = 5.0
 
 
 class RecentRecords:
-    """A consumer that stays connected between reads. Use it from one thread.
+    """A consumer that stays connected between consecutive reads, until `close`. Use it from one thread.
 
     It reports no errors. Without a result the caller leaves the records to Spark, which retries or reports them.
     """

@@ -126,14 +126,12 @@ class RunningQueries:
         self._outputs = outputs
         self._stop = stop
         self._log = log
-        self._plans: list[QueryPlan] = []
         self._gates: list[BatchGate] = []
         self._queries: list[StreamingQuery] = []
 
     def start(self, plan: QueryPlan, options: dict[str, str]) -> None:
         """Start a query; ``options`` is as for `start_query`."""
         gate = BatchGate()
-        self._plans.append(plan)
         self._gates.append(gate)
         self._queries.append(start_query(self._spark, plan, options, gate.guard(plan.batches)))
         if plan.size is not None:
@@ -182,10 +180,8 @@ class RunningQueries:
     def shut_down(self) -> None:
         """Let the running micro-batches finish, then stop the queries and Spark."""
         self._progress.stop()
-        for gate, plan in zip(self._gates, self._plans, strict=True):
+        for gate in self._gates:
             gate.close(self._stop.left_for_batches())
-            if gate.batch is None:
-                plan.close()
         with suppress_if_jvm_exited(self._gateway):
             for query in self._queries:
                 query.stop()

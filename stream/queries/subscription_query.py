@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, nullcontext, suppress
 from dataclasses import dataclass
 from functools import cached_property, partial
 from time import monotonic, perf_counter_ns
@@ -66,19 +66,15 @@ class SubscriptionBatches(QueryBatches):
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Index one micro-batch; safe to run again."""
         end = batch_end_offsets(self.checkpoint, batch, self.task.topic)
-        if self._is_done(end):  # by following, or by a run that stopped before Spark recorded the micro-batch
-            with (watch := self._watch(end)).running():
-                self._state.maintain(end, watch.advance)
-        elif not self._index(end, partial(self._run_on_driver, end)):
-            self._index(end, partial(self._run_on_workers, frame, batch, end))
-        if self.recent is not None:
-            with suppress(Stopping):
-                self._follow(self.recent)
-
-    def close(self) -> None:
-        """Close the driver's consumer. No micro-batch may be running."""
-        if self.recent is not None:
-            self.recent.close()
+        with nullcontext() if self.recent is None else closing(self.recent):
+            if self._is_done(end):  # by following, or by a run that stopped before Spark recorded the micro-batch
+                with (watch := self._watch(end)).running():
+                    self._state.maintain(end, watch.advance)
+            elif not self._index(end, partial(self._run_on_driver, end)):
+                self._index(end, partial(self._run_on_workers, frame, batch, end))
+            if self.recent is not None:
+                with suppress(Stopping):
+                    self._follow(self.recent)
 
     def _is_done(self, end: Offsets) -> bool:
         return bool(self.progress.version) and covers(self.progress.indexed, end) and self.output.covers(end)

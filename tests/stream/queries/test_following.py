@@ -26,8 +26,6 @@ from tocsin.stream.workers import indexer, rows
 class Following(Indexing):
     """The real handler of the subscription query, with a checkpoint as Spark would write it."""
 
-    handler = None
-
     def start(self, **settings):
         super().start(**settings)
         metrics, checkpoint = Metrics(Instruments("test")), self.folder / "checkpoint"
@@ -35,11 +33,6 @@ class Following(Indexing):
             self.settings, self.place, checkpoint, self.ends, self.prepared, metrics, self.log.append
         )
         self.handler = self.plans.subscriptions().batches
-
-    def stop(self):
-        if self.handler is not None:
-            self.handler.close()
-        super().stop()
 
     def batch(self, frame=None, end=None):
         """Replay the interrupted micro-batch, or run a new one. Without a frame, it must need no Spark job."""

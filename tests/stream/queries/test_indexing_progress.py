@@ -9,7 +9,7 @@ import pytest
 from tests.stream.queries.test_subscription_query import Frame, batches_of
 from tests.support.stream.worker_records import records
 from tests.support.waiting import wait_for
-from tocsin.index.block.compiler.clauses import ClauseReader
+from tocsin.index.block.compiler.mode_scores import ModeReader
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import progress as progress_module
 from tocsin.stream.queries.indexing_watch import IndexingWatch
@@ -19,7 +19,7 @@ from tocsin.stream.workers import indexer, pieces, spool, task_progress
 TIMEOUT, STEP = 120, 50
 END = {0: 9}
 RECORDS = records(*((b"s%d" % number, {"filter": "v = 1", "mode": "relaxed"}) for number in range(5)))
-STAGES = {"read": (indexer, "check_engine"), "compiled": (ClauseReader, "clauses"), "recorded": (StateStore, "get")}
+STAGES = {"read": (indexer, "check_engine"), "compiled": (ModeReader, "read"), "recorded": (StateStore, "get")}
 
 
 class SlowIndexing:
