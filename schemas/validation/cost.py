@@ -51,8 +51,8 @@ _ACTIVE: ContextVar[CostMeter | None] = ContextVar("cost_meter", default=None)
 class CostMeter:
     """Adds up the cost of one subscription while it is validated, so that the rest of a costly one is never compiled.
 
-    Each distinct pattern and derived attribute counts once. Inside ``with CostMeter(limits):``, all validation is
-    charged to this meter, which extends the limit to the predicates that the filter parser validates one by one.
+    Each distinct predicate, pattern and derived attribute counts once. Inside ``with CostMeter(limits):``, all
+    validation is charged to this meter, which extends the limit to the predicates that the parser validates one by one.
 
     Attributes
     ----------
@@ -144,7 +144,7 @@ class CostMeter:
             return () if isinstance(node.of, str) else (node.of,)
         if node.traits.evaluation is Evaluation.PATTERN:
             self._charge_pattern(node)
-        elif self._is_new(id(node)):
+        elif self._is_new(_identity(node)):
             characters = sum(map(len, node.first + node.second)) if kind is Near else 0
             units = 1 + characters // KEYWORD_CHARACTERS_PER_UNIT
             self.upper_bound += units
@@ -178,6 +178,14 @@ def bound_cost(leaf: Leaf, limits: Limits) -> float:
     meter = CostMeter(limits)
     meter.add(leaf)
     return meter.upper_bound
+
+
+def _identity(leaf: Leaf) -> object:
+    """Return a key that equal leaves share. The leaf itself will not do, since Python takes true for 1."""
+    try:
+        return repr(leaf)
+    except (ValueError, RecursionError):  # its conditions are not validated yet; the validator reports them
+        return id(leaf)
 
 
 def _pattern_cost(size: int, partial_matches: float) -> float:

@@ -142,3 +142,13 @@ def test_a_record_leaf_costs_one_unit_plus_its_contents() -> None:
 def test_no_limits_has_every_limit_at_its_maximum():
     for field in msgspec.inspect.type_info(Limits).fields:
         assert getattr(NO_LIMITS, field.name) == (field.type.type.le or 2**63 - 1), field.name
+
+
+@pytest.mark.parametrize("form", FORMS.values(), ids=FORMS)
+def test_a_repeated_predicate_counts_once_in_every_form(form):
+    def compare(*names):
+        return form(Or(tuple(Compare("a", "lt", name) for name in names)))
+
+    decode(compare("b", "c", "b", "c"), Limits(cost=2))
+    with pytest.raises(ValidationError, match="3 predicates that are evaluated one by one"):
+        decode(compare("b", "c", "d"), Limits(cost=2))
