@@ -6,7 +6,7 @@ Kafka. The workloads (seed 1):
 * 50,000 ``on_change`` price thresholds on one symbol, half of them triggered, and 100 ticks that change nothing.
 * 10,000 events that each fire one cooldown for a new key.
 * 10,000 events of 170 bytes from 100 or 100,000 hosts, which match neither 100 plain filters nor one ``on_change``.
-* 10,000 events with one of 20,000 values, for ``distinct`` with a count of 10 or 1,000.
+* 10,000 events with one of 20,000 values, or two with 20,000 each, for ``distinct`` with a count of 10 or 1,000.
 
 Command: ``python -m benchmarks.alerts.costs [--rounds 5]``
 """
@@ -59,6 +59,7 @@ COMPARISONS = (
     Comparison("The same with 100,000 keys", "never matches, many keys", "worker", "no policy"),
     Comparison("With `job.include_event`, no `resolved`: log, bytes per event", "never matches, with bodies", "log"),
     Comparison("`distinct`: stage with a count of 1,000, relative to 10", "distinct 1000", "stage", "distinct 10"),
+    Comparison("The same with 20,000 values in each event", "array 1000", "stage", "array 10"),
 )
 
 

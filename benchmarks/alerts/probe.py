@@ -91,9 +91,12 @@ def _firing() -> Workload:
     return Workload(subscriptions, lambda number: {"group": number % 100, "user": f"user-{number}"})
 
 
-def _distinct(count: int) -> Workload:
+def _distinct(count: int, is_array: bool = False) -> Workload:
     rng, policy = random.Random(SEED), {"count": count, "within": "1h", "distinct": "port"}
-    return Workload({"s": {"filter": "port exists", "alert": policy}}, lambda _: {"port": rng.randrange(20_000)})
+    subscriptions: dict[str, Fields] = {"s": {"filter": "port exists", "alert": policy}}
+    if is_array:
+        return Workload(subscriptions, lambda _: {"port": rng.sample(range(60_000), 20_000)}, 2)
+    return Workload(subscriptions, lambda _: {"port": rng.randrange(20_000)})
 
 
 WORKLOADS: dict[str, Callable[[], Workload]] = {
@@ -106,6 +109,8 @@ WORKLOADS: dict[str, Callable[[], Workload]] = {
     "never matches, with bodies": lambda: _metrics(100, {"on_change": True}, include_event=True),
     "distinct 10": lambda: _distinct(10),
     "distinct 1000": lambda: _distinct(1_000),
+    "array 10": lambda: _distinct(10, is_array=True),
+    "array 1000": lambda: _distinct(1_000, is_array=True),
 }
 
 

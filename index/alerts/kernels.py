@@ -11,6 +11,7 @@ import numpy as np
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE
+from tocsin.index.alerts.steady_runs import MIN_MEMBERS, continue_runs, skip_closed_runs
 from tocsin.index.alerts.steps import GROUP, SCORE, SLOT
 from tocsin.index.alerts.storage import (
     bucket_of,
@@ -44,16 +45,21 @@ _SPREAD = 0x2545F4914F6CDD1D
 @kernel
 def apply_steps(groups, steps, start, tables):  # type: ignore[no-untyped-def]
     """Apply the steps from ``start`` on, and return the first one that is left."""
-    counters = tables.counters
+    counters, done = tables.counters, start
     for step in range(start, len(steps)):
+        if step < done:
+            continue
         slot, group = steps[step, SLOT], steps[step, GROUP]
         if counters[at.ENTRIES] * at.ENTRY_BYTES + 8 * counters[at.WORDS] > counters[at.FULL_BYTES]:
             return step
         if counters[at.OUTPUTS] + 2 > len(tables.output):
             return step
+        role = groups.columns[col.ROLE, group]
+        done = _skip_steady_runs(groups, steps, step, tables)
+        if step < done:
+            continue
         if step + 2 * _AHEAD < len(steps):
             _prefetch_entries(groups, steps, step, tables)
-        role = groups.columns[col.ROLE, group]
         if role == col.OBSERVED:
             if not _end_unmatched_runs(groups, group, tables):
                 return step
@@ -89,11 +95,23 @@ def fire_timers(tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
+def _skip_steady_runs(groups, steps, step, tables):  # type: ignore[no-untyped-def]
+    slot, group = steps[step, SLOT], steps[step, GROUP]
+    if groups.columns[col.SIZE, group] < MIN_MEMBERS or slot == NONE or tables.rules[slot, at.KIND] != at.FOLLOWS_RUNS:
+        return step
+    if groups.columns[col.ROLE, group] == col.MATCHED:
+        return continue_runs(groups, steps, step, tables)
+    return skip_closed_runs(groups, steps, step, tables) if groups.columns[col.ROLE, group] == col.UNTIL else step
+
+
+@inlined
 def _prefetch_entries(groups, steps, step, tables):  # type: ignore[no-untyped-def]
     far, near = step + 2 * _AHEAD, step + _AHEAD
-    bucket = bucket_of(steps[far, SLOT], groups.digests[groups.columns[col.KEY, steps[far, GROUP]], 0], tables)
+    bucket = bucket_of(steps[far, SLOT], groups.digests[groups.columns[col.KEY, steps[far, GROUP]], 0], tables.buckets)
     prefetch(tables.buckets, bucket)  # type: ignore[no-untyped-call]
-    bucket = bucket_of(steps[near, SLOT], groups.digests[groups.columns[col.KEY, steps[near, GROUP]], 0], tables)
+    bucket = bucket_of(
+        steps[near, SLOT], groups.digests[groups.columns[col.KEY, steps[near, GROUP]], 0], tables.buckets
+    )
     if tables.buckets[bucket] != NONE:
         prefetch(tables.entries[tables.buckets[bucket]], 0)  # type: ignore[no-untyped-call]
         prefetch(tables.entries[tables.buckets[bucket]], at.BLOB)  # type: ignore[no-untyped-call]
@@ -104,7 +122,7 @@ def _apply_member(groups, group, role, slot, score, tables):  # type: ignore[no-
     key = groups.columns[col.KEY, group]
     low, high = groups.digests[key, 0], groups.digests[key, 1]
     if role == col.UNTIL:
-        entry = find_entry(slot, low, high, tables)
+        entry = find_entry(slot, low, high, tables.buckets, tables.entries)
         if entry != NONE and _is_unmatched_run(groups, group, entry, tables):
             _end_run(groups, group, entry, tables)
     elif role == col.MATCHED:
@@ -249,11 +267,14 @@ def _end_unmatched_runs(groups, group, tables):  # type: ignore[no-untyped-def]
     The call is then repeated, so a run for which the event is late is marked as touched, and counts it only once.
     """
     entries, key, event = tables.entries, groups.columns[col.KEY, group], groups.owner[group]
-    low, high = groups.digests[key, 0], groups.digests[key, 1]
+    low, high, sequence = groups.digests[key, 0], groups.digests[key, 1], groups.sequence[event]
     bucket = low & (len(tables.runs) - 1)
     previous, entry = NONE, tables.runs[bucket] + 0
     while entry != NONE:
         slot, following = entries[entry, at.SLOT], entries[entry, at.NEXT_RUN]
+        if entries[entry, at.TOUCHED] == sequence and entries[entry, at.FLAGS] & at.OPEN:  # the usual case
+            previous, entry = entry, following
+            continue
         if (
             _is_unmatched_run(groups, group, entry, tables)
             and entries[entry, at.KEY_LOW] == low
@@ -263,7 +284,7 @@ def _end_unmatched_runs(groups, group, tables):  # type: ignore[no-untyped-def]
             if tables.counters[at.OUTPUTS] == len(tables.output):
                 return False
             if not _end_run(groups, group, entry, tables):
-                entries[entry, at.TOUCHED] = groups.sequence[event]
+                entries[entry, at.TOUCHED] = sequence
             elif tables.rules[slot, at.COMPARED] & ~groups.events[col.PRESENT, event]:
                 tables.rules[slot, at.UNRELATED] += 1
                 tables.counters[at.ALL_UNRELATED] += 1

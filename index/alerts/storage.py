@@ -12,7 +12,7 @@ def link_entries(tables):  # type: ignore[no-untyped-def]
     """Fill the empty hash tables and the heap from the entries."""
     entries = tables.entries
     for entry in range(tables.counters[at.ENTRIES]):
-        bucket = bucket_of(entries[entry, at.SLOT], entries[entry, at.KEY_LOW], tables)
+        bucket = bucket_of(entries[entry, at.SLOT], entries[entry, at.KEY_LOW], tables.buckets)
         entries[entry, at.NEXT], tables.buckets[bucket] = tables.buckets[bucket], entry
         entries[entry, at.FLAGS] &= ~at.IS_LINKED
         if entries[entry, at.FLAGS] & at.OPEN:
@@ -33,16 +33,15 @@ def rebuild_timers(tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def bucket_of(slot, key_low, tables):  # type: ignore[no-untyped-def]
-    """Return the index into ``buckets`` for a subscription and a key."""
-    return (key_low ^ (slot * 0x9E3779B1)) & (len(tables.buckets) - 1)
+def bucket_of(slot, key_low, buckets):  # type: ignore[no-untyped-def]
+    """Return the index into ``buckets`` for a subscription and a key. The buckets of one key are neighbours."""
+    return (key_low + slot) & (len(buckets) - 1)
 
 
 @inlined
-def find_entry(slot, low, high, tables):  # type: ignore[no-untyped-def]
+def find_entry(slot, low, high, buckets, entries):  # type: ignore[no-untyped-def]
     """Return the entry of a subscription and a key, which may have expired, or `NONE`."""
-    entries = tables.entries
-    entry = tables.buckets[bucket_of(slot, low, tables)] + 0
+    entry = buckets[bucket_of(slot, low, buckets)] + 0
     while entry != NONE and not (
         entries[entry, at.KEY_LOW] == low and entries[entry, at.KEY_HIGH] == high and entries[entry, at.SLOT] == slot
     ):
@@ -53,9 +52,9 @@ def find_entry(slot, low, high, tables):  # type: ignore[no-untyped-def]
 @inlined
 def find_or_add(slot, low, high, tables):  # type: ignore[no-untyped-def]
     """Return the entry of a subscription and a key. One that has expired starts from nothing, like a new one."""
-    entries, entry = tables.entries, find_entry(slot, low, high, tables)
+    entries, entry = tables.entries, find_entry(slot, low, high, tables.buckets, tables.entries)
     if entry == NONE:
-        entry, bucket = tables.counters[at.ENTRIES], bucket_of(slot, low, tables)
+        entry, bucket = tables.counters[at.ENTRIES], bucket_of(slot, low, tables.buckets)
         tables.counters[at.ENTRIES] += 1
         tables.rules[slot, at.KEYS] += 1
         entries[entry, at.KEY_LOW], entries[entry, at.KEY_HIGH], entries[entry, at.SLOT] = low, high, slot

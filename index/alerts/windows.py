@@ -14,6 +14,8 @@ def add_to_window(value, time, entry, tables):  # type: ignore[no-untyped-def]
     arena, blob, slot = tables.arena, tables.entries[entry, at.BLOB], tables.entries[entry, at.SLOT]
     most, length = 2 * tables.rules[slot, at.COUNT], 0 if blob == NONE else arena[blob + 1]
     first, replaced = blob + BLOB_HEADER, NONE
+    if length == most and time <= arena[first + 1]:  # spares the search for most values of a long array
+        return
     if tables.rules[slot, at.KIND] == at.COUNTS_VALUES:
         for pair in range(first, first + length, 2):
             if arena[pair] == value:

@@ -21,6 +21,7 @@ from tests.support.alert_workload import (
 )
 from tests.support.index.golden import DATA, SAVED_PREFIX, START
 from tocsin import Alert, Incident, Match, Matcher, TocsinError, ValidationError
+from tocsin.index.alerts.steady_runs import MIN_MEMBERS
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.compaction import stats_of
 from tocsin.index.indexing.merge import merge
@@ -207,6 +208,20 @@ def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
     subscriptions, rows = both.matcher._alerts.state.all_statistics()
     late = {one.id.decode(): row[4] for one, row in zip(subscriptions, rows.tolist(), strict=True) if one}
     assert late == {id_: both.oracle.late_events(id_) for id_ in late}
+
+
+def test_events_with_very_many_runs_agree_with_the_oracle():
+    """Groups of this size take the loops for steady runs."""
+    rng, both, count = random.Random(1), Both(), 3 * MIN_MEMBERS
+    for limit in range(count):
+        for name, until in (("plain", None), ("until", f"x > {limit + 9}")):
+            options = {"until": until, "repeat": rng.choice([None, None, "3m"]), "for": rng.choice([None, "1m"])}
+            both.put(f"{name}{limit}", {"filter": f"x < {limit}", "alert": RUN | options})
+    for start in range(0, 30, 5):
+        minutes = [start + step / 2 - rng.choice([0, 0, 0, 3]) for step in range(10)]
+        both.notify([{"k": rng.choice("aab"), "x": rng.randrange(70, 110)} for _ in minutes], minutes)
+        both.put(f"plain{count - 1}", {"filter": f"x < {count}", "alert": RUN, "paused": start == 10})
+    assert len(both.firing()) > count
 
 
 RUN = {"per": ["k"], "on_change": True, "resolved": True}
