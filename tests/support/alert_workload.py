@@ -1,6 +1,7 @@
 """Seeded policies and events that reach every rule of the alert policies."""
 
 import json
+from collections import defaultdict
 
 from tocsin.index.reference.alert_oracle import OracleAlert, value_set
 from tocsin.schemas.codecs.json_codec import decode_subscription
@@ -57,6 +58,13 @@ def random_event(rng):
         "n": rng.choice(AMOUNTS),
         "x": rng.choice([*range(4), *range(3), None, None]),
     }
+
+
+def by_key(alerts):
+    grouped = defaultdict(list)
+    for alert in alerts:
+        grouped[alert.id, alert.key].append(alert)
+    return grouped
 
 
 def as_record(id_, fields):

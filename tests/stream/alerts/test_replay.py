@@ -2,7 +2,7 @@
 
 import json
 import random
-from collections import Counter, defaultdict
+from collections import Counter
 from itertools import accumulate
 
 import pytest
@@ -10,6 +10,7 @@ import pytest
 from tests.support.alert_workload import (
     MINUTE,
     as_oracle_alert,
+    by_key,
     random_event,
     random_filter,
     random_policy,
@@ -86,13 +87,6 @@ class Model:
         self.now += self.rng.choice([0, 3 * MINUTE])
         self.log.batch(clock=self.now - 5 * SECOND)
         self.wanted += self.oracle.advance(self.now - 5 * SECOND)
-
-
-def by_key(alerts):
-    grouped = defaultdict(list)
-    for alert in alerts:
-        grouped[alert.id, alert.key].append(alert)
-    return grouped
 
 
 @pytest.mark.parametrize(

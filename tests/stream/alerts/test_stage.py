@@ -4,7 +4,6 @@ import json
 import random
 import threading
 import time
-from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,7 +11,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.e2e.harness import quiet, set_topic_config
-from tests.support.alert_workload import MINUTE, as_oracle_alert, random_event, random_filter, random_policy
+from tests.support.alert_workload import MINUTE, as_oracle_alert, by_key, random_event, random_filter, random_policy
 from tests.support.stream.alerting_job import COOLDOWN, START_MILLIS
 from tests.support.waiting import wait_for
 from tocsin import Client
@@ -65,13 +64,6 @@ def statuses(job):
     return [
         (n["subscription"], n["event"]["partition"], n["event"]["offset"], n["alert"]["status"]) for n in job.alerts()
     ]
-
-
-def by_key(alerts):
-    grouped = defaultdict(list)
-    for alert in alerts:
-        grouped[alert.id, alert.key].append(alert)
-    return grouped
 
 
 @pytest.mark.parametrize(
