@@ -25,7 +25,7 @@ from tocsin.stream.commands.client.check import check
 from tocsin.stream.commands.client.dead_letters import dead_letters
 from tocsin.stream.commands.client.listen import listen
 from tocsin.stream.commands.client.publish import publish
-from tocsin.stream.commands.client.subscribe import subscribe, unsubscribe
+from tocsin.stream.commands.client.subscribe import subscribe, subscriptions_pause, subscriptions_resume, unsubscribe
 from tocsin.stream.commands.client.subscriptions import subscriptions_get, subscriptions_list, subscriptions_top
 from tocsin.stream.commands.client.terms import terms_learn
 from tocsin.stream.commands.compile import compile_kernels
@@ -109,7 +109,8 @@ _add(
     CLIENT_PANEL,
     "tocsin subscribe late-jfk \"origin = 'JFK' and dep_delay > 60 and not carrier in ('UA', 'AA')\" --label desk=ops",
     "tocsin subscribe late-jfk @filter.txt --priority 2 --not-after 2026-12-31T23:59:59Z --wait",
-    'tocsin subscribe hot "load > 90" --per host --on-change --for 5m --resolved',
+    'tocsin subscribe hot "load > 90" --per host --on-change --until "load <= 90" --for 5m --resolved',
+    'tocsin subscribe cheaper "price exists" --per item --changed price --by -10%',
 )
 _add(unsubscribe, CLIENT_PANEL, "tocsin unsubscribe late-jfk")
 _add(
@@ -165,7 +166,7 @@ subscriptions = typer.Typer(no_args_is_help=True)
 app.add_typer(
     subscriptions,
     name="subscriptions",
-    help="Show the subscriptions that the job has accepted, and their match counts.",
+    help="Show the subscriptions that the job has accepted and their match counts; pause and resume them.",
     epilog=_epilog("tocsin subscriptions list --label desk=ops", "tocsin subscriptions get late-jfk"),
     rich_help_panel=INSPECT_PANEL,
 )
@@ -179,6 +180,8 @@ _add(
 )
 _add(subscriptions_get, INSPECT_PANEL, "tocsin subscriptions get late-jfk", name="get", to=subscriptions)
 _add(subscriptions_top, INSPECT_PANEL, "tocsin subscriptions top --limit 10", name="top", to=subscriptions)
+_add(subscriptions_pause, MAINTAIN_PANEL, "tocsin subscriptions pause late-jfk", name="pause", to=subscriptions)
+_add(subscriptions_resume, MAINTAIN_PANEL, "tocsin subscriptions resume late-jfk", name="resume", to=subscriptions)
 
 alerts = typer.Typer(no_args_is_help=True)
 app.add_typer(

@@ -163,6 +163,7 @@ def summarise_explanation(full: explanation.Explanation) -> Explanation:
         full.in_time,
         tuple(predicates.values()),
         tuple(predicates[node] for node in full.missing if node in predicates),
+        full.subscription.paused,
     )
 
 

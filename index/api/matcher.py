@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, Self
 
+import msgspec
 import numpy as np
 
 from tocsin.index.api import conversion
@@ -173,7 +174,7 @@ class Matcher:
         alert
             An alert policy, such as ``{"cooldown": "10m"}``, which `notify` applies.
         paused
-            Whether the subscription matches nothing until it is added again without this.
+            Whether the subscription matches nothing until it is resumed.
 
         Raises
         ------
@@ -216,6 +217,14 @@ class Matcher:
         with delay_fork(), self._lock:
             self._alerts.state.update((), [conversion.to_utf8(conversion.check_id_type(id))])
             return self._index.remove(id)
+
+    def pause(self, id: str) -> None:
+        """Let a subscription match nothing until `resume`. Raise `TocsinError` if there is none with this id."""
+        self._set_paused(id, True)
+
+    def resume(self, id: str) -> None:
+        """Let a paused subscription match again. It raises like `pause`."""
+        self._set_paused(id, False)
 
     def get(self, id: str) -> Subscription | None:
         """Return a subscription with its filter in canonical form, or None if there is none with this id."""
@@ -411,6 +420,15 @@ class Matcher:
         with self._lock:
             snapshot = self._snapshot(texts)
             return snapshot, self._decoder_for(snapshot)
+
+    def _set_paused(self, id_: str, paused: bool) -> None:
+        self._check_writable()
+        with delay_fork(), self._lock:
+            if (record := self._index.get(conversion.check_id_type(id_))) is None:
+                raise TocsinError(f"there is no subscription {id_!r:.80}; add it first")
+            changed = [msgspec.structs.replace(record, paused=paused)]
+            self._index.put(changed)
+            self._alerts.note_replaced(changed)
 
     def _validate(self, given: SubscriptionInput) -> records.Subscription:
         with delay_fork():  # lazy imports, cached properties and RE2 take locks too

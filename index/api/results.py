@@ -144,6 +144,8 @@ class Explanation(msgspec.Struct, frozen=True):
         Every predicate of the filter, from left to right.
     blocking
         The fewest predicates whose outcome would have to change for the filter to hold; empty if it holds.
+    paused
+        Whether the subscription is paused, and so matches nothing.
     """
 
     matches: bool
@@ -151,3 +153,4 @@ class Explanation(msgspec.Struct, frozen=True):
     in_time: bool
     predicates: tuple[PredicateResult, ...]
     blocking: tuple[PredicateResult, ...]
+    paused: bool = False

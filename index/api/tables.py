@@ -84,9 +84,18 @@ def read_policy_cell(cell: Any) -> Any:
     if isinstance(cell, str):
         with suppress(ValueError, msgspec.DecodeError, RecursionError):
             return msgspec.json.decode(cell)
+    if isinstance(cell, dict) and isinstance(keys := cell.get("expect"), list | np.ndarray):
+        per = cell.get("per")
+        names = list(per) if isinstance(per, list | np.ndarray) else [per]
+        return cell | {"expect": [_own_fields(key, names) for key in keys]}
     if isinstance(cell, dict) and isinstance(count := cell.get("count"), float) and count.is_integer():
         return cell | {"count": int(count)}  # pandas turns integers into floats if other rows have none
     return cell
+
+
+def _own_fields(key: Any, per: list[Any]) -> Any:
+    """Return an expected key without the empty fields that a struct has for the keys of other rows."""
+    return {name: one for name, one in key.items() if one is not None or name in per} if isinstance(key, dict) else key
 
 
 def _subscription_pair(row: dict[str, Any]) -> tuple[Any, dict[str, Any]]:

@@ -71,11 +71,11 @@ class Explanation:
 
     @property
     def distance(self) -> float:
-        """The number of predicates that prevented a match, counting the validity period as one.
+        """The number of predicates that prevented a match, counting a pause and the validity period as one each.
 
         It is 0 for a match, and `NEVER` if no change of predicates would give a match.
         """
-        return (0 if self.holds else self.turning.fewest) + (not self.in_time)
+        return (0 if self.holds else self.turning.fewest) + (not self.in_time) + self.subscription.paused
 
 
 def explain(subscription: Subscription, event: Event) -> Explanation:

@@ -24,6 +24,7 @@ def explanation_to_dict(explanation: Explanation) -> dict[str, Any]:
         "priority": as_score(explanation.priority),
         "mode": subscription.mode,
         "in_time": explanation.in_time,
+        "paused": subscription.paused,
         "distance": _finite(explanation.distance),
         "is_least": explanation.turning.is_least,
         "missing": list(explanation.missing),

@@ -90,9 +90,9 @@ class LeafCache:
 def _distance(subscription: Subscription, event: Event, evaluate_leaf: LeafCache) -> tuple[float, int]:
     """Return a subscription's `Explanation.distance` and its number of leaves."""
     tree = evaluate_tree(subscription.expression, evaluate_leaf)
-    outside_validity = not in_time(subscription, event)
+    inactive = (not in_time(subscription, event)) + subscription.paused
     leaves = sum(not isinstance(node, _INNER) for node in tree.nodes)
     if subscription.mode == "all":
-        return (0 if tree.holds[0] else smallest_flip_set(tree, NODE_BUDGET).fewest) + outside_validity, leaves
+        return (0 if tree.holds[0] else smallest_flip_set(tree, NODE_BUDGET).fewest) + inactive, leaves
     weighing = score_leaves(subscription, tree, event)
-    return (0 if weighing.total is not None else weighing.turning.fewest) + outside_validity, leaves
+    return (0 if weighing.total is not None else weighing.turning.fewest) + inactive, leaves

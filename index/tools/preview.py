@@ -68,9 +68,9 @@ class Preview(msgspec.Struct, frozen=True):
 
 
 def preview_filter(subscription: Subscription, events: Sequence[Event], seconds: float = math.inf) -> Preview:
-    """Evaluate a subscription on the events in their order, for about ``seconds``. Its validity period is ignored."""
+    """Evaluate a subscription on the events in their order, for about ``seconds``. It is taken to be in effect."""
     deadline = time.monotonic() + seconds / 2  # the other half is for the attributes, which cost as much
-    subscription = msgspec.structs.replace(subscription, not_before=None, not_after=None)
+    subscription = msgspec.structs.replace(subscription, not_before=None, not_after=None, paused=False)
     is_partial = subscription.mode != "all"
     flat = flat_tree(subscription.expression)
     wanted = _wanted_values(flat)

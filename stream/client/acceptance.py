@@ -68,7 +68,7 @@ class Acceptance:
         TocsinError
             A write in another partition takes precedence.
         """
-        self._await_job({receipt.partition: receipt.offset + 1}, seconds)
+        self.await_job({receipt.partition: receipt.offset + 1}, seconds)
         try:
             rejected = self._outcomes.letters.latest(receipt, self._letters_start)
             winner = None if rejected is not None else self._latest_partition(key)
@@ -87,12 +87,13 @@ class Acceptance:
 
     def rejections(self, end: Offsets, seconds: float) -> Iterator[DeadLetter]:
         """Wait until the job has processed the records below ``end``, and yield the new dead letters of the topic."""
-        self._await_job(end, seconds)
+        self.await_job(end, seconds)
         topic, selection = self._topics.dead_letters, Selection(topic=self._topics.subscriptions)
         for records in read_topic(self._connection, topic, self._connection.end(topic), self._letters_start):
             yield from selection.select(records)
 
-    def _await_job(self, end: Offsets, seconds: float) -> None:
+    def await_job(self, end: Offsets, seconds: float) -> None:
+        """Wait until the job has processed the records below ``end``, or raise `WaitTimeout`."""
         began, cause = time.monotonic(), ""
         with deadline.within(max(seconds, MIN_REQUEST_SECONDS)):
             while True:

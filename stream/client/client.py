@@ -27,6 +27,7 @@ from tocsin.stream.client.closeable import Closeable
 from tocsin.stream.client.connection import Connection
 from tocsin.stream.client.dead_letters import Selection
 from tocsin.stream.client.encoding import Body
+from tocsin.stream.client.pausing import Pausing
 from tocsin.stream.client.reader import TopicReader, read_topic
 from tocsin.stream.client.replay import replay
 from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay
@@ -81,6 +82,7 @@ class Client(Closeable):
         self.connection = Connection(self.settings)
         self._catalog = Catalog(self.connection)
         self._outcomes = Outcomes(self.connection)
+        self._pausing = Pausing(self.connection, self._catalog, self._outcomes)
 
     def close(self) -> None:
         """Close the connections. Streams are closed separately."""
@@ -100,6 +102,7 @@ class Client(Closeable):
         labels: Mapping[str, str] | None = None,
         topic: str | None = None,
         alert: Mapping[str, Any] | None = None,
+        paused: bool | None = None,
         wait: bool = False,
         timeout: float = WAIT_SECONDS,
     ) -> Receipt:
@@ -107,7 +110,7 @@ class Client(Closeable):
 
         Parameters
         ----------
-        id, priority, mode, threshold, not_before, not_after, labels, alert
+        id, priority, mode, threshold, not_before, not_after, labels, alert, paused
             As in `Matcher.add`.
         filter
             A filter, a mapping with the fields of a JSON subscription record, or such a record as bytes.
@@ -126,7 +129,7 @@ class Client(Closeable):
         encoding.require_json(self.settings.subscriptions.format)
         options = {"priority": priority, "mode": mode, "threshold": threshold, "labels": labels, "topic": topic}
         value = encoding.subscription_value(
-            filter, options | {"not_before": not_before, "not_after": not_after, "alert": alert}
+            filter, options | {"not_before": not_before, "not_after": not_after, "alert": alert, "paused": paused}
         )
         encoding.check_subscription(id, value, self.settings, partial(_warn, id))
         return self._write(id, value, timeout if wait else None)
@@ -134,6 +137,22 @@ class Client(Closeable):
     def unsubscribe(self, id: str, *, wait: bool = False, timeout: float = WAIT_SECONDS) -> Receipt:
         """Remove a subscription. An unknown id is not an error. ``wait`` and ``timeout`` are as in `subscribe`."""
         return self._write(id, None, timeout if wait else None)
+
+    def pause(self, id: str, *, wait: bool = False, timeout: float = WAIT_SECONDS) -> Receipt:
+        """Let a subscription match nothing until `resume`. ``wait`` and ``timeout`` are as in `subscribe`.
+
+        This never undoes another change. If the job has not read one for this id yet, it first waits up to ``timeout``.
+
+        Raises
+        ------
+        TocsinError
+            There is no such subscription, or another change is in the way. Nothing was changed.
+        """
+        return self._pausing.set_paused(id, True, wait, timeout)
+
+    def resume(self, id: str, *, wait: bool = False, timeout: float = WAIT_SECONDS) -> Receipt:
+        """Let a paused subscription match again. Otherwise like `pause`."""
+        return self._pausing.set_paused(id, False, wait, timeout)
 
     def replace(
         self,
@@ -386,7 +405,9 @@ def _send(sender: Sender, key: bytes | None, value: bytes | None) -> Receipt:
 def _as_pair(given: Subscription | tuple[str, Body]) -> tuple[str, Body]:
     if isinstance(given, Subscription):
         fields: dict[str, Any] = msgspec.structs.asdict(given)
-        return fields.pop("id"), {name: value for name, value in fields.items() if value is not None}
+        return fields.pop("id"), {
+            name: value for name, value in fields.items() if value is not None and value is not False
+        }
     if not isinstance(given, tuple | list) or len(given) != 2:
         raise TypeError(f"expected a tocsin.Subscription or an (id, filter) pair, not {given!r:.60}")
     return given

@@ -12,7 +12,7 @@ from tocsin.stream.client.connection import Connection
 from tocsin.stream.client.reader import entry_of, headers_of, read_topic
 from tocsin.stream.client.results import DeadLetter, Receipt, Replay
 from tocsin.stream.client.sender import Sender
-from tocsin.stream.client.transaction import Transactions, Write
+from tocsin.stream.client.transaction import Transactions, Write, keys_of_others
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, merge
 from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
@@ -86,7 +86,7 @@ def _replay_subscriptions(connection: Connection, letters: Sequence[DeadLetter],
             with transactions.transaction():
                 own = transactions.send(writes.values())
                 start, end = end, connection.end(topic)
-                if overtaken := writes.keys() & _keys_of_others(connection, start, end, own):
+                if overtaken := writes.keys() & keys_of_others(connection, start, end, own):
                     writes = {key: write for key, write in writes.items() if key not in overtaken}
                     raise _Conflict
             break
@@ -123,11 +123,3 @@ def _copy(record: Message, keep_partition: bool) -> Write:
     partition, headers = original.partition if keep_partition else -1, headers_of(record)
     kept = [(name, value) for name, value in headers if name != ATOMIC_HEADER]
     return Write(record.key() or b"", record.value(), [*kept], partition, max(original.timestamp, 0))
-
-
-def _keys_of_others(
-    connection: Connection, start: Offsets, end: Offsets, own: Collection[tuple[int, int]]
-) -> set[bytes | None]:
-    """Return the ids that others wrote in a range of offsets, committed or not."""
-    batches = read_topic(connection, connection.settings.topics.subscriptions, end, start, uncommitted=True)
-    return {record.key() for batch in batches for record in batch if (record.partition(), record.offset()) not in own}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import time
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, Self, TypeVar
 
 import msgspec
@@ -77,8 +77,12 @@ def read_as_json(record: Message) -> bytes:
 
 def format_alert(alert: AlertDetails) -> str:
     """Return an alert's status and key, such as ``firing host=a``."""
-    key = (f"{name}={','.join(map(_format_value, values)) or '(absent)'}" for name, values in alert.key.items())
-    return " ".join((alert.status, *key))
+    return f"{alert.status} {format_key(alert.key)}" if alert.key else alert.status
+
+
+def format_key(key: Mapping[str, Sequence[object]]) -> str:
+    """Return the attributes of a key or a reference with their values, such as ``host=a zone=1``."""
+    return " ".join(f"{name}={','.join(map(_format_value, values)) or '(absent)'}" for name, values in key.items())
 
 
 def _format_value(value: object) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
@@ -10,6 +10,8 @@ from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.connection import Connection
+from tocsin.stream.client.reader import read_topic
+from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.dead_letter_record import Headers
 from tocsin.stream.kafka.errors import SIZE_REMEDY, as_acl_error
@@ -120,3 +122,11 @@ class Transactions:
             cause = f"a subscription is too large for a Kafka record; {SIZE_REMEDY}"
         outcome = "may or may not have been committed" if in_doubt else "failed and changed nothing"
         return TocsinError(f"the {self._purpose} {outcome}: {cause}")
+
+
+def keys_of_others(
+    connection: Connection, start: Offsets, end: Offsets, own: Collection[tuple[int, int]]
+) -> set[bytes | None]:
+    """Return the ids that others wrote in a range of offsets, committed or not."""
+    batches = read_topic(connection, connection.settings.topics.subscriptions, end, start, uncommitted=True)
+    return {record.key() for batch in batches for record in batch if (record.partition(), record.offset()) not in own}

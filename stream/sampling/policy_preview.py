@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from time import monotonic
 
 import msgspec
@@ -12,9 +12,10 @@ import msgspec
 from tocsin.index.reference.alert_oracle import AlertOracle
 from tocsin.index.tools.attribute_problems import AttributeProblem, find_attribute_problems
 from tocsin.index.tools.preview import Preview
-from tocsin.schemas.alerts import AlertPolicy
+from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.expression import And, Exists
 from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.validation.policy_warnings import describe_object
 from tocsin.stream.sampling.recent_events import History
 
 
@@ -29,6 +30,8 @@ class PolicyPreview(msgspec.Struct, frozen=True):
         The number of alerts with this status.
     keys
         The number of keys with an alert.
+    warnings
+        The likely mistakes, such as events that were ignored as late, or runs that unrelated events ended.
     """
 
     events: int
@@ -38,17 +41,18 @@ class PolicyPreview(msgspec.Struct, frozen=True):
     silent: int
     resolved: int
     keys: int
+    warnings: list[str] = []
 
 
 def preview_policy(
     subscription: Subscription, events: Sequence[Event], history: History, preview: Preview, seconds: float = math.inf
 ) -> PolicyPreview:
-    """Apply a subscription's policy to the events that ``preview`` has evaluated. Its validity period is ignored.
+    """Apply a subscription's policy to the events that ``preview`` has evaluated. It is taken to be in effect.
 
     After ``seconds`` the period ends early. The clock then stays behind, as it does while the job has a backlog.
     """
     oracle, deadline = AlertOracle(), monotonic() + seconds
-    oracle.put(msgspec.structs.replace(subscription, not_before=None, not_after=None))
+    oracle.put(msgspec.structs.replace(subscription, not_before=None, not_after=None, paused=False))
     times: dict[int, int] = {}
     alerts = []
     for at, time in history.times.items():
@@ -68,10 +72,23 @@ def preview_policy(
         silent=statuses["silent"],
         resolved=statuses["resolved"],
         keys=len({alert.key for alert in alerts}),
+        warnings=oracle.warnings(subscription.id),
     )
 
 
-def find_policy_problems(policy: AlertPolicy, events: Sequence[Event]) -> list[AttributeProblem]:
-    """Return the attributes in ``per`` and ``distinct`` that no event has."""
-    names = filter(None, (*policy.per, policy.distinct))
-    return find_attribute_problems(And(tuple(map(Exists, names))), events)
+def find_policy_problems(subscription: Subscription, events: Sequence[Event]) -> list[AttributeProblem]:
+    """Return the attributes of a policy that are objects or that no event has, and the problems of ``until``."""
+    if (policy := subscription.alert) is None:
+        return []
+    names = list(filter(None, (*policy.per, policy.distinct, policy.changed)))
+    until = until_subscription(subscription)
+    tests = (*map(Exists, names), *(() if until is None else (until.expression,)))
+    return [*_find_objects(names, events), *find_attribute_problems(And(tests), events)]
+
+
+def _find_objects(names: Sequence[str], events: Sequence[Event]) -> Iterator[AttributeProblem]:
+    for name in names:
+        lacking = (event for event in events if name not in event.attributes)
+        firsts = (next((field for field in event.attributes if field.startswith(f"{name}.")), "") for event in lacking)
+        if fields := list(filter(None, firsts)):
+            yield AttributeProblem(name, "misread", len(fields), describe_object(name, fields[0]))

@@ -46,7 +46,7 @@ def report_preview(subscription: Subscription, sample: Sample, shown: int, secon
     policy = subscription.alert
     preview = preview_filter(subscription, sample.events, seconds if policy is None else seconds * 2 / 3)
     problems, alerts = {problem.attribute: problem for problem in preview.problems}, None
-    for problem in () if policy is None else find_policy_problems(policy, sample.events[: preview.events]):
+    for problem in find_policy_problems(subscription, sample.events[: preview.events]):
         problems.setdefault(problem.attribute, problem)
     if policy is not None and sample.history is not None:
         alerts = preview_policy(subscription, sample.events, sample.history, preview, seconds / 3)

@@ -12,9 +12,11 @@ from tocsin.index.api.results import Match
 from tocsin.index.explain.explanation import explain as explain_match
 from tocsin.index.explain.json_output import explanation_to_dict
 from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Event
+from tocsin.schemas.validation.policy_warnings import find_policy_mistakes
 from tocsin.stream.common import deadline
 from tocsin.stream.sampling.preview_report import PreviewReport, flat_attributes, report_preview
 from tocsin.stream.sampling.recent_events import read_event_at
@@ -96,7 +98,12 @@ def preview(
     subscription = decode_subscription("preview", body, backend.settings.limits)
     sample = backend.sample()
     with backend.previewing():
-        return json_response(report_preview(subscription, sample, show, deadline.left(PREVIEW_SECONDS)))
+        report = report_preview(subscription, sample, show, deadline.left(PREVIEW_SECONDS))
+    if subscription.alert is not None and report.alerts is not None:  # the commands print these while decoding
+        until = until_subscription(subscription)
+        filters = subscription.expression, None if until is None else until.expression
+        report.alerts.warnings.extend(find_policy_mistakes(subscription.alert, *filters))
+    return json_response(report)
 
 
 def _event_of(backend: Backend, request: ExplainRequest, time: datetime | None) -> Event:

@@ -103,7 +103,7 @@ def _parameters(dependant: Dependant) -> Iterator[tuple[str, bool]]:
 def _admitted(request: Request) -> Iterator[None]:
     running: Counter[str] = request.app.state.running
     limits = {} if request.scope["path"] == "/api/status" else {"requests": MAX_REQUESTS}
-    if request.method in ("PUT", "DELETE"):
+    if request.method in ("PUT", "PATCH", "DELETE"):
         limits["changes"] = MAX_CHANGES
     for kind, most in limits.items():
         if running[kind] >= most:

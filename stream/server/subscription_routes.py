@@ -17,7 +17,7 @@ from tocsin.stream.counts.store import alert_counts, match_counts
 from tocsin.stream.server.backend import Backend, BackendParameter
 from tocsin.stream.server.policy_schema import AlertPolicy
 from tocsin.stream.server.request_rules import TIMEOUT, OptionalTimeout
-from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, json_response
+from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, decode_body, json_response
 
 
 class _IdConvertor(PathConvertor):
@@ -46,6 +46,15 @@ class SubscriptionUpdate(SubscriptionRecord, kw_only=True):
 
     id: str | None = None
     activity: Any = None
+
+
+class SubscriptionPatch(msgspec.Struct, forbid_unknown_fields=True):
+    """The field that can be changed without sending the whole subscription."""
+
+    paused: bool
+
+
+_patch_decoder = msgspec.json.Decoder(SubscriptionPatch)
 
 
 class AlertActivity(msgspec.Struct):
@@ -115,6 +124,17 @@ def put_subscription(
 ) -> Response:
     """Add a subscription, or replace the one with this id. Returns the record's position in the topic."""
     return json_response(backend.client.subscribe(id, _record_of(id, body), wait=wait, timeout=timeout))
+
+
+@router.patch("/subscription", name="patch_subscription_by_query", **SCHEMAS.route(Receipt, SubscriptionPatch))
+@router.patch("/subscriptions/{id:id}", **SCHEMAS.route(Receipt, SubscriptionPatch))
+def patch_subscription(
+    backend: BackendParameter, id: str, body: Body, wait: Wait = True, timeout: Timeout = 30
+) -> Response:
+    """Pause or resume a subscription. This fails rather than undo a concurrent change."""
+    change = backend.client.pause if decode_body(_patch_decoder, body).paused else backend.client.resume
+    require_subscription(backend, id)
+    return json_response(change(id, wait=wait, timeout=timeout))
 
 
 @router.delete("/subscription", name="delete_subscription_by_query", **SCHEMAS.route(Receipt))

@@ -67,6 +67,11 @@ def preview(
     resolved: policy_options.ResolvedOption = False,
     epoch: policy_options.EpochOption = None,
     alert: policy_options.AlertOption = None,
+    until: policy_options.UntilOption = None,
+    repeat: policy_options.RepeatOption = None,
+    changed: policy_options.ChangedOption = None,
+    by: policy_options.ByOption = None,
+    expect: policy_options.ExpectOption = None,
 ) -> None:
     """Run a filter over the latest events, or a random sample of a file, without subscribing. Needs no job.
 
@@ -74,10 +79,10 @@ def preview(
     or have another type than the filter tests. With an alert policy, it also shows how often that would have notified
     on the events of the topic.
     """
-    if alert == "@-" and (filter_ == "@-" or events_file == "-"):
-        raise typer.BadParameter("only one input can come from stdin", param_hint="--alert")
     if filter_ == "@-" and events_file == "-":
         raise typer.BadParameter("the filter and the events cannot both come from stdin", param_hint="FILTER")
+    if [filter_, alert, until, expect].count("@-") + (events_file == "-") > 1:
+        raise typer.BadParameter("only one input can come from stdin", param_hint="@-")
     settings = load(context, config, overrides)
     import msgspec
 
@@ -86,7 +91,8 @@ def preview(
 
     policy = policy_options.read_policy(
         alert, per=per, cooldown=cooldown, count=count, within=within, distinct=distinct, on_change=on_change,
-        for_=for_, silence=silence, resolved=resolved, epoch=epoch,
+        for_=for_, silence=silence, resolved=resolved, epoch=epoch, until=until, repeat=repeat, changed=changed,
+        by=by, expect=expect,
     )  # fmt: skip
     subscription = parse_subscription(read_argument(filter_), settings, mode, threshold, policy)
     if subscription.alert is not None and events_file is not None:
@@ -122,8 +128,11 @@ def _print_report(report: PreviewReport) -> None:
         shown.print(_describe_alerts(report.alerts), style="bold", soft_wrap=True)
     if report.most_rejecting is not None:
         shown.print(f"most are rejected by: {_shorten(report.most_rejecting)}", soft_wrap=True)
-    for problem in report.problems:
-        shown.print(f"warning: {printable(problem.message)}", style="yellow", soft_wrap=True)
+    for message in (
+        *(problem.message for problem in report.problems),
+        *(report.alerts.warnings if report.alerts else ()),
+    ):
+        shown.print(f"warning: {printable(message)}", style="yellow", soft_wrap=True)
     if report.predicates:
         shown.print()
         show_table(shown, _predicates_table(report))

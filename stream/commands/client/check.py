@@ -94,7 +94,7 @@ def parse_subscription(
     member = {"expression": raw_expression(text)} if text.lstrip().startswith("{") else {"filter": text}
     options = {name: one for name, one in (("mode", mode), ("threshold", threshold)) if one is not None}
     value = msgspec.json.encode(with_policy({**(imported_record(text) or member), **options}, policy))
-    with show_error_position(text):
+    with show_error_position(text, policy):
         return decode_subscription("check", value, settings.limits, print_warning)
 
 

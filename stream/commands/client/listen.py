@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from rich.console import Console
     from rich.table import Table
 
-    from tocsin.schemas.records import Notification
+    from tocsin.schemas.records import AlertDetails, Notification
     from tocsin.stream.client.reader import TopicReader
 
 WAIT_SECONDS = 0.25
@@ -112,18 +112,24 @@ def _matches(value: bytes) -> list[_Match] | None:
 
 
 def _row(match: Notification) -> _Match:
-    from tocsin.stream.client.streams import format_alert
-
     event = match.event
+    position = "none" if event.partition < 0 else f"{event.topic}/{event.partition}/{event.offset}"
     return _Match(
         time=event.time or "none",
         subscription=match.subscription,
         score=match.score,
         rank=match.rank,
-        event=event.key or f"{event.topic}/{event.partition}/{event.offset}",
+        event=event.key or position,
         labels=", ".join(f"{label}={value}" for label, value in match.labels.items()),
-        alert=format_alert(match.alert) if match.alert else "",
+        alert=_describe_alert(match.alert) if match.alert else "",
     )
+
+
+def _describe_alert(alert: AlertDetails) -> str:
+    from tocsin.stream.client.streams import format_alert, format_key
+
+    reference = f", was {format_key(alert.reference)}" if alert.reference else ""
+    return format_alert(alert) + reference + (f", incident {alert.incident}" if alert.incident else "")
 
 
 def _show_table(notifications: Iterator[list[bytes]], subscription: str | None) -> None:
@@ -159,7 +165,7 @@ def _table(rows: Collection[_Match], title: str, shown: Console) -> Table:
     table.add_column("event", no_wrap=True, ratio=3)
     table.add_column("labels", no_wrap=True, ratio=4)
     if has_alerts := any(row.alert for row in rows):
-        table.add_column("alert", no_wrap=True, ratio=4)
+        table.add_column("alert", no_wrap=True, ratio=8)
     from rich.text import Text
 
     for row in rows:

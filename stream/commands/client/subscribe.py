@@ -1,4 +1,4 @@
-"""``tocsin subscribe`` and ``tocsin unsubscribe``: write one record to the subscriptions topic."""
+"""The commands that write one record to the subscriptions topic: subscribe, unsubscribe, pause and resume."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from tocsin.stream.commands.support.options import (
     ThresholdOption,
     load,
     print_message,
+    printable,
     raw_expression,
     read_argument,
     require_utf8,
@@ -83,6 +84,12 @@ def subscribe(
     resolved: policy_options.ResolvedOption = False,
     epoch: policy_options.EpochOption = None,
     alert: policy_options.AlertOption = None,
+    until: policy_options.UntilOption = None,
+    repeat: policy_options.RepeatOption = None,
+    changed: policy_options.ChangedOption = None,
+    by: policy_options.ByOption = None,
+    expect: policy_options.ExpectOption = None,
+    paused: Annotated[bool, typer.Option("--paused", help="Keep it listed, but let it match nothing.")] = False,
 ) -> None:
     """Add a subscription, or replace the one with the same id.
 
@@ -92,8 +99,8 @@ def subscribe(
 
     Every match notifies, unless the subscription has an alert policy. Replacing a subscription replaces its policy too.
     """
-    if alert == "@-" and "@-" in (filter_, expression):
-        raise typer.BadParameter("the filter and the policy cannot both come from stdin", param_hint="--alert")
+    if [filter_ or expression, alert, until, expect].count("@-") > 1:
+        raise typer.BadParameter("only one input can come from stdin", param_hint="@-")
     settings = load(context, config, overrides)
     require_json(settings.subscriptions.format)
     _check_id(id_)
@@ -107,11 +114,13 @@ def subscribe(
         "not_after": None if not_after is None else normalise_time(not_after, "--not-after"),
         "labels": parse_labels(label) if label else None,
         "topic": topic,
+        "paused": paused or None,
     }
     members = _filter_field(filter_, expression) | {name: one for name, one in members.items() if one is not None}
     policy = policy_options.read_policy(
         alert, per=per, cooldown=cooldown, count=count, within=within, distinct=distinct, on_change=on_change,
-        for_=for_, silence=silence, resolved=resolved, epoch=epoch,
+        for_=for_, silence=silence, resolved=resolved, epoch=epoch, until=until, repeat=repeat, changed=changed,
+        by=by, expect=expect,
     )  # fmt: skip
     value = _encode_validated(settings, id_, policy_options.with_policy(members, policy), term_weights)
     from tocsin.stream.commands.support.kafka import open_client
@@ -140,6 +149,45 @@ def unsubscribe(
     with open_client(settings) as client:
         receipt = client.unsubscribe(id_, wait=wait, timeout=timeout)
     print_message(f"unsubscribed {id_}: {receipt}{'; the job has removed it' * wait}")
+
+
+def subscriptions_pause(
+    context: typer.Context,
+    id_: IdArgument,
+    config: ConfigOption = None,
+    overrides: SetOption = None,
+    wait: WaitOption = False,
+    timeout: TimeoutOption = 30,
+) -> None:
+    """Let a subscription match nothing until it is resumed. Its other fields stay as the job has accepted them.
+
+    Its runs end without a notification, and it reports no silences.
+    """
+    settings = load(context, config, overrides)
+    _check_id(id_)
+    from tocsin.stream.commands.support.kafka import open_client
+
+    with open_client(settings) as client:
+        receipt = client.pause(id_, wait=wait, timeout=timeout)
+    print_message(f"paused {printable(id_)}: {receipt}{'; the job has accepted it' * wait}")
+
+
+def subscriptions_resume(
+    context: typer.Context,
+    id_: IdArgument,
+    config: ConfigOption = None,
+    overrides: SetOption = None,
+    wait: WaitOption = False,
+    timeout: TimeoutOption = 30,
+) -> None:
+    """Let a paused subscription match again. The deadlines of its silences start again."""
+    settings = load(context, config, overrides)
+    _check_id(id_)
+    from tocsin.stream.commands.support.kafka import open_client
+
+    with open_client(settings) as client:
+        receipt = client.resume(id_, wait=wait, timeout=timeout)
+    print_message(f"resumed {printable(id_)}: {receipt}{'; the job has accepted it' * wait}")
 
 
 def _check_id(id_: str) -> None:
@@ -174,7 +222,7 @@ def _encode_validated(settings: Settings, id_: str, members: dict[str, Any], ter
     from tocsin.stream.commands.client.check import warn_if_constant
 
     value = msgspec.json.encode({name: member for name, member in members.items() if member is not None})
-    with show_error_position(members.get("filter")):
+    with show_error_position(members.get("filter"), members.get("alert")):
         subscription = check_subscription(id_, value, settings, print_warning)
     if term_weights is not None:
         weighted = dict.fromkeys(CONDITION_FIELDS) | {"filter": weigh_subscription(subscription, term_weights)}

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import sys
-from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
@@ -12,6 +10,7 @@ import typer
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.client.subscribe import IdArgument, parse_labels
+from tocsin.stream.commands.support.listing import print_table, wants_json
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     JsonLinesOption,
@@ -21,13 +20,9 @@ from tocsin.stream.commands.support.options import (
     printable,
     write_line,
 )
-from tocsin.stream.common.console import console
 
 if TYPE_CHECKING:
     from tocsin.index.api.results import Subscription
-
-SHOWN_CHARACTERS = 300
-"""Maximum number of characters in a cell of a table."""
 
 
 def subscriptions_list(
@@ -53,13 +48,12 @@ def subscriptions_list(
     with open_client(settings) as client:
         found = client.subscriptions(after=after, limit=limit + 1 if limit else None, labels=labels, prefix=prefix)
     page = found[: limit or None]
-    if _wants_json(json):
+    if wants_json(json):
         for subscription in page:
             write_line(msgspec.json.encode(_fields(subscription)))
     elif page:
-        titles = ("id", "filter", "labels", "alert")[: 3 + any(one.alert for one in page)]
-        rows = ((one.id, one.filter, _text(one.labels), _policy_text(one)) for one in page)
-        _print_table(titles, (row[: len(titles)] for row in rows))
+        rows = [(one.id, one.filter, _text(one.labels), _policy_text(one), "yes" * one.paused) for one in page]
+        print_table(("id", "filter", "labels", "alert", "paused"), rows, optional=("alert", "paused"))
     if len(found) > len(page):
         print_message(
             f"there are more; continue with --after {printable(shlex.quote(page[-1].id))}, or list all with --limit 0"
@@ -100,7 +94,7 @@ def subscriptions_get(
                 fields |= msgspec.to_builtins(client.alert_count(id_) or AlertCount(id_, 0, 0, 0, 0))
         except TocsinError as error:
             print_message(f"tocsin: warning: {error}")
-    if _wants_json(json):
+    if wants_json(json):
         write_line(msgspec.json.encode(fields))
         return
     for name, value in fields.items():
@@ -125,15 +119,11 @@ def subscriptions_top(
         counts = client.most_matched(limit)
     if not counts:
         print_message("no subscription has matched yet")
-    elif _wants_json(json):
+    elif wants_json(json):
         write_line(b"\n".join(map(msgspec.json.encode, counts)))
     else:
-        rows = ((one.id, f"{one.matches:,}", f"{one.last_match:%Y-%m-%d %H:%M:%S} UTC") for one in counts)
-        _print_table(("id", "matches", "last match"), rows)
-
-
-def _wants_json(json: bool) -> bool:
-    return json or not sys.stdout.isatty()
+        rows = [(one.id, f"{one.matches:,}", f"{one.last_match:%Y-%m-%d %H:%M:%S} UTC") for one in counts]
+        print_table(("id", "matches", "last match"), rows)
 
 
 def _fields(subscription: Subscription) -> dict[str, Any]:
@@ -155,14 +145,3 @@ def _text(value: object) -> str:
 def _policy_text(subscription: Subscription) -> str:
     """Return the policy as ``--alert`` takes it."""
     return "" if subscription.alert is None else msgspec.json.encode(subscription.alert).decode()
-
-
-def _print_table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    from rich.table import Table
-
-    table = Table()
-    for title in titles:
-        table.add_column(title, overflow="fold")
-    for row in rows:
-        table.add_row(*(printable(text[:SHOWN_CHARACTERS]) + "…" * (len(text) > SHOWN_CHARACTERS) for text in row))
-    console().print(table)

@@ -185,12 +185,14 @@ def require_utf8(text: str, name: str) -> None:
 
 
 @contextmanager
-def show_error_position(text: str | None) -> Iterator[None]:
-    """Extend a validation error with the offending line of the filter ``text`` and a caret under its column."""
+def show_error_position(text: str | None, policy: object = None) -> Iterator[None]:
+    """Extend a validation error with the offending line of the filter ``text`` or the policy's ``until``, marked."""
     try:
         yield
     except ValidationError as error:
         position = re.search(r"line (\d+), column (\d+)$", error.path)
+        if error.path.startswith("$.alert"):
+            text = policy.get("until") if isinstance(policy, dict) else None
         if text is None or position is None:
             raise
         raise TocsinError(f"{error}\n{_marked(text, int(position[1]), int(position[2]))}") from error

@@ -20,14 +20,26 @@ PerOption = Annotated[
     list[str] | None, _option("--per", "ATTRIBUTE", "Apply the policy to each value separately. Repeatable.")
 ]
 CooldownOption = Annotated[
-    str | None, _option("--cooldown", "DURATION", "Minimum time between alerts: 30s, 10m, 2h, 7d or forever.")
+    str | None, _option("--cooldown", "DURATION", "Minimum time between alerts: 30s, 1h30m, 7d, 1w or forever.")
 ]
 CountOption = Annotated[int | None, _option("--count", "N", "Require this many matches in the window --within.")]
 WithinOption = Annotated[str | None, _option("--within", "DURATION", "Length of the sliding window of --count.")]
 DistinctOption = Annotated[
     str | None, _option("--distinct", "ATTRIBUTE", "Make --count count this attribute's different values.")
 ]
-OnChangeOption = Annotated[bool, _option("--on-change", None, "Notify once per run of matching events. Needs --per.")]
+OnChangeOption = Annotated[
+    bool, _option("--on-change", None, "Notify once per run of matching events. Needs --per or --until.")
+]
+UntilOption = Annotated[
+    str | None, _option("--until", "FILTER", "With --on-change, the events that end a run; @FILE reads a file.")
+]
+RepeatOption = Annotated[str | None, _option("--repeat", "DURATION", "With --on-change, notify again after this long.")]
+ChangedOption = Annotated[str | None, _option("--changed", "ATTRIBUTE", "Notify when this attribute's value changes.")]
+ByOption = Annotated[str | None, _option("--by", "CHANGE", "With --changed, the least change: 5, +5, 10% or -10%.")]
+ExpectOption = Annotated[
+    str | None,
+    _option("--expect", "JSON", "With --silence, the keys that must report: true, or with --per a list; @FILE works."),
+]
 ForOption = Annotated[str | None, _option("--for", "DURATION", "With --on-change, the minimum age of a run.")]
 SilenceOption = Annotated[str | None, _option("--silence", "DURATION", "Notify when matches stop for this long.")]
 ResolvedOption = Annotated[bool, _option("--resolved", None, "With --on-change or --silence, also report the end.")]
@@ -45,15 +57,23 @@ def read_policy(alert: str | None, **options: str | int | list[str] | None) -> d
     for name in per if isinstance(per := given.get("per"), list) else ():
         if "," in name:
             print_warning(f"--per reads {name!r:.80} as one attribute; for several, repeat --per")
+    if isinstance(until := given.get("until"), str):
+        given["until"] = read_argument(until).strip()
+    if isinstance(expect := given.get("expect"), str):
+        given["expect"] = _read_json("--expect", expect, bool | list[Any], 'true, a list such as [{"host": "a"}]')
     if alert is None:
         return given or None
+    example = 'a JSON object such as {"per": ["host"], "cooldown": "10m"}'
+    return {**_read_json("--alert", alert, dict[str, Any], example), **given}
+
+
+def _read_json(option: str, argument: str, kind: Any, expected: str) -> Any:
     import msgspec
 
     try:
-        return msgspec.json.Decoder(dict[str, Any]).decode(read_argument(alert)) | given
+        return msgspec.json.decode(read_argument(argument), type=kind)
     except (msgspec.DecodeError, RecursionError) as error:
-        message = f'expected a JSON object such as {{"per": ["host"], "cooldown": "10m"}}, or @FILE: {error}'
-        raise typer.BadParameter(message, param_hint="--alert") from None
+        raise typer.BadParameter(f"expected {expected}, or @FILE: {error}", param_hint=option) from None
 
 
 def with_policy(record: dict[str, Any], policy: dict[str, Any] | None) -> dict[str, Any]:
@@ -64,6 +84,8 @@ def with_policy(record: dict[str, Any], policy: dict[str, Any] | None) -> dict[s
 
 
 def note_unapplied_policy(subscription: Subscription) -> None:
-    """Tell the user of a command that only matches that a match need not notify."""
+    """Tell the user of a command that only matches that a match need not notify, or that none is possible."""
+    if subscription.paused:
+        print_message("the subscription is paused, so it matches nothing")
     if subscription.alert is not None:
         print_message("the subscription's alert policy, which decides whether a match notifies, is not applied here")

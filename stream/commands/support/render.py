@@ -38,7 +38,7 @@ def headline(explanation: Explanation) -> Text:
     """Return the first line: whether the subscription matches, and its score."""
     text = Text().append(printable(explanation.subscription.id), style="bold")
     if explanation.points is None:
-        return text.append(" does not match", style=FALSE)
+        return text.append(f" {'is paused and ' * explanation.subscription.paused}does not match", style=FALSE)
     text.append(" matches", style=TRUE)
     text.append(", score ").append(_score(explanation.points), style=SCORE)
     if explanation.priority:
@@ -67,6 +67,8 @@ def _remarks(explanation: Explanation) -> list[Text]:
         remedy = f"it would match if {'that one' if count == 1 else 'those'} had full weight"
     if not explanation.in_time:
         remedy += " and the event were within the validity period"
+    if explanation.subscription.paused:
+        remedy += " and the subscription were resumed"
     if not turning.is_least:
         remedy += "; the search was cut short, so fewer may suffice"
     if not turning.turns:

@@ -18,7 +18,15 @@ export const changePath = (id) => `${subscriptionPath(id)}&timeout=120`;
  */
 export async function request(method, path, body, signal) {
   const response = await send(method, path, body, signal);
-  return response.status === 204 ? null : response.json();
+  return response.status === 204 ? null : parseJson(await response.text());
+}
+
+/** Parse JSON, but keep the digits of a large integer as raw JSON: rounded, it would be another alert key. */
+export function parseJson(text) {
+  return JSON.parse(text, (_, value, context) => {
+    const isRounded = Number.isInteger(value) && !Number.isSafeInteger(value) && /^-?\d+$/.test(context?.source);
+    return isRounded ? JSON.rawJSON(context.source) : value;
+  });
 }
 
 /** Yield the server-sent events of a path. EventSource is no use here, because it cannot send a token. */
@@ -32,7 +40,7 @@ export async function* serverEvents(path, signal) {
     rest = messages.pop();
     for (const message of messages) {
       const fields = /^event: (\w+)\ndata: (.*)$/s.exec(message);
-      if (fields) yield { type: fields[1], data: JSON.parse(fields[2]) };
+      if (fields) yield { type: fields[1], data: parseJson(fields[2]) };
     }
   }
 }

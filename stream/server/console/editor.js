@@ -32,12 +32,18 @@ export function edit(subscription) {
   byId("mode").value = subscription?.mode ?? "all";
   byId("threshold").value = subscription?.threshold ?? 0.5;
   byId("labels").value = formatLabels(subscription?.labels ?? {});
+  byId("paused").checked = Boolean(subscription?.paused);
   showPolicy(subscription?.alert);
   const kept = ["topic", "not_before", "not_after"].filter((name) => subscription?.[name]);
   setNotice(byId("kept"), kept.length ? `Also saved: ${kept.map((name) => `${name} ${subscription[name]}`).join(", ")}.` : null);
   labelButton();
   refresh();
   filter.focus();
+}
+
+/** Follow a pause from the list, so that the next update does not undo it. */
+export function showPaused(id, paused) {
+  if (loaded?.id === id) byId("paused").checked = paused;
 }
 
 /** Point out the job's top-k limit, which can keep a matching subscription from being notified. */
@@ -89,9 +95,9 @@ function paint(errorAt) {
 function showError(error) {
   const place = error?.line ? `Line ${error.line}, column ${error.column}: ` : "";
   const isInPolicy = Boolean(error?.path?.startsWith("$.alert"));
-  setNotice(byId("filter-error"), error && (isInPolicy ? "Alert policy: " : place) + error.message);
+  setNotice(byId("filter-error"), error && (isInPolicy ? `Alert policy${place && ", until"}: ` : "") + place + error.message);
   filter.ariaInvalid = error?.status === 422 && !isInPolicy;
-  if (place) paint(stringIndex(filter.value, error.line, error.column));
+  if (place && !isInPolicy) paint(stringIndex(filter.value, error.line, error.column));
 }
 
 /** Convert a line and a column in code points, both from 1, to an index in UTF-16 units. */
@@ -105,7 +111,8 @@ async function save() {
   const id = byId("id").value;
   // An update or a copy keeps the fields that the form cannot edit: the output topic and the validity period.
   const { id: _, activity, ...kept } = loaded ?? {};
-  const record = { ...kept, ...condition(), priority: Number(byId("priority").value), labels: readLabels() };
+  const options = { priority: Number(byId("priority").value), labels: readLabels(), paused: byId("paused").checked };
+  const record = { ...kept, ...condition(), ...options };
   if (!isUpdate() && (await mayExist(id)) && !confirm(`Replace the existing subscription ${id}?`)) return;
   showOutcome("", "Waiting for the job to accept it…");
   await request("PUT", changePath(id), record);

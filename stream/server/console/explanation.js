@@ -11,6 +11,10 @@ const CITED = { firing: "the match that fired", silent: "the last match before t
 
 /** Fill a panel with the response to an explain request. `notified` and `alert` are a notification's score and alert. */
 export async function showExplanation(panel, body, signal, notified, alert) {
+  if (body.position?.partition < 0) {
+    fill(panel, describeAlert(alert, "The key is expected but has not matched, so there is no event to explain."));
+    return;
+  }
   fill(panel, element("p.muted", "Reading the event…"));
   try {
     fill(panel, renderExplanation(await request("POST", "explain", body, signal), notified, alert));
@@ -19,10 +23,15 @@ export async function showExplanation(panel, body, signal, notified, alert) {
   }
 }
 
+function describeAlert({ status, key, reference, incident }, remark) {
+  const details = [`Alert ${status} ${formatKey(key)}`.trim(), reference && `was ${formatKey(reference)}`, incident && `incident ${incident}`];
+  return element("p.notice", `${details.filter(Boolean).join(", ")}. ${remark}`);
+}
+
 function renderExplanation({ explanation, attributes }, notified = explanation.score, alert = null) {
-  const { subscription, matches, score, priority, in_time, nodes } = explanation;
+  const { subscription, matches, score, priority, in_time, paused, nodes } = explanation;
   const verdict = matches ? element("span.pill.good", `score ${formatNumber(score, 3)}`) : element("span.pill.bad", "no match");
-  const hasChanged = (alert?.status === "resolved" ? (score ?? 0) : score) !== notified;
+  const hasChanged = !paused && (alert?.status === "resolved" ? (score ?? 0) : score) !== notified;
   return [
     element(
       "p.row",
@@ -30,7 +39,8 @@ function renderExplanation({ explanation, attributes }, notified = explanation.s
       verdict,
       matches && priority !== 0 && element("span.muted", `including a priority of ${formatNumber(priority, 3)}`),
     ),
-    alert && element("p.notice", `Alert ${alert.status} ${formatKey(alert.key)}`.trim(), `. This explains ${CITED[alert.status]}.`),
+    alert && describeAlert(alert, `This explains ${CITED[alert.status]}.`),
+    paused && element("p.notice.warn", "The subscription is paused, so it matches nothing."),
     hasChanged && element("p.notice.warn", "The subscription has changed since. This explains its current version."),
     in_time === false && element("p.notice.warn", "The event's time is outside the subscription's validity period."),
     tree(nodes.slice(0, SHOWN_NODES)),

@@ -3,10 +3,9 @@
 import { serverEvents } from "./api.js";
 import { byId, element, fill, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, sleep } from "./dom.js";
 import { showExplanation } from "./explanation.js";
-import { formatKey } from "./policy.js";
+import { formatKey, TONES } from "./policy.js";
 
 const PER_SECOND = 5;
-const TONES = { firing: "bad", silent: "warn", resolved: "good" };
 const KEPT_ROWS = 100;
 const RETRY_SECONDS = 3;
 const rows = byId("notifications");
@@ -103,7 +102,7 @@ function update() {
 
 function createRow(notification) {
   const { subscription, score, event, alert } = notification;
-  const source = event.key ?? `${event.topic}/${event.partition}/${event.offset}`;
+  const source = event.key ?? (event.partition < 0 ? "no event" : `${event.topic}/${event.partition}/${event.offset}`);
   const row = element(
     "tr",
     element("td.muted", formatTime(event.time)),
@@ -114,9 +113,9 @@ function createRow(notification) {
   return Object.assign(row, { tabIndex: -1, onclick: () => explain(row, notification) });
 }
 
-/** An alert's status, and its key or else its event. */
-function describeAlert({ status, key }, source) {
-  return [element(`span.pill.${TONES[status]}`, status), " ", formatKey(key) || source];
+/** An alert's status, its key or else its event, and the value before a change. */
+function describeAlert({ status, key, reference }, source) {
+  return [element(`span.pill.${TONES[status]}`, status), " ", formatKey(key) || source, reference && `, was ${formatKey(reference)}`];
 }
 
 /** The whole list is one stop for the Tab key. */

@@ -1,8 +1,11 @@
 // The alert policy: its fields in the editor, and policies and alerts as text.
 
-import { byId, setText } from "./dom.js";
+import { parseJson } from "./api.js";
+import { byId, formatCount, setText } from "./dom.js";
 
-const inputs = [...byId("policy").querySelectorAll("input")];
+export const TONES = { firing: "bad", silent: "warn", pending: "warn", resolved: "good" };
+
+const inputs = [...byId("policy").querySelectorAll("input, textarea")];
 let loaded = new Map(); // by name, the stored value and the text that stands for it
 
 /** Fill the fields from a policy, or empty them. */
@@ -11,6 +14,7 @@ export function showPolicy(policy) {
   for (const input of inputs) {
     const value = policy?.[input.name];
     if (input.type === "checkbox") input.checked = Boolean(value);
+    else if (input.name === "expect") input.value = value ? JSON.stringify(value) : "";
     else input.value = [value ?? ""].flat().join(", ");
     loaded.set(input.name, { value, text: input.value });
   }
@@ -29,8 +33,20 @@ function readOption({ name, type, checked, value }) {
   if (value === loaded.get(name)?.text) return loaded.get(name).value;
   const text = value.trim();
   if (name === "per") return text && text.split(",").map((part) => part.trim()).filter(Boolean);
+  if (name === "expect") return parseOrKeep(text);
   return name === "count" && /^\d+$/.test(text) ? Number(text) : text;
 }
+
+/** Text that is not JSON goes to the server as it is, whose error says what the field takes. */
+function parseOrKeep(text) {
+  try {
+    return parseJson(text);
+  } catch {
+    return text;
+  }
+}
+
+const formatValue = (value) => (typeof value === "string" && value ? value : JSON.stringify(value));
 
 /** Repeat the policy in the heading, so that closing the fields does not hide it. */
 export function summarisePolicy() {
@@ -39,11 +55,14 @@ export function summarisePolicy() {
 }
 
 export function formatPolicy(policy) {
-  const format = ([name, value]) => (value === true ? name : `${name} ${[value].flat().join(" and ")}`);
+  const format = ([name, value]) => {
+    if (value === true) return name;
+    if (name === "expect" && Array.isArray(value)) return `expect ${formatCount(value.length, "key", "keys")}`;
+    return `${name} ${[value].flat().map(formatValue).join(" and ")}`;
+  };
   return Object.entries(policy).map(format).join(", ");
 }
 
 export function formatKey(key) {
-  const format = (value) => String(value) || '""';
-  return Object.entries(key).map(([name, values]) => `${name}=${values.map(format).join(",") || "(absent)"}`).join(" ");
+  return Object.entries(key).map(([name, values]) => `${name}=${values.map(formatValue).join(",") || "(absent)"}`).join(" ");
 }

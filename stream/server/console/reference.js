@@ -2,7 +2,7 @@
 
 import { byId, definitions, element, fill, setNotice } from "./dom.js";
 
-const TONES = { get: "good", post: "warn", put: "warn", delete: "bad" };
+const TONES = { get: "good", post: "warn", put: "warn", patch: "warn", delete: "bad" };
 const BOUNDS = { minimum: "at least", exclusiveMinimum: "above", maximum: "at most", exclusiveMaximum: "below" };
 
 const link = (id, ...children) => Object.assign(element("a", ...children), { href: `#${id}` });

@@ -5,7 +5,7 @@ import {
   byId, element, formatCount, formatNumber, isDisabled, latestOnly, linkButton, onSearch, setDisabled, setNotice,
   setOutcome, setText, updateList,
 } from "./dom.js";
-import { edit } from "./editor.js";
+import { edit, showPaused } from "./editor.js";
 import { filterCode } from "./highlight.js";
 import { watch } from "./notifications.js";
 import { formatPolicy } from "./policy.js";
@@ -31,7 +31,7 @@ export function startSubscriptions() {
 async function turnTo(pages) {
   cursors = pages;
   for (const id of ["previous", "next"]) setDisabled(byId(id), true);
-  setNotice(byId("deleted"), null);
+  setNotice(byId("changed"), null);
   await loadSubscriptions();
   list.parentElement.scrollTop = 0;
 }
@@ -83,15 +83,18 @@ function notes({ priority, mode, topic, activity }) {
 }
 
 function entry(subscription) {
-  const { id, filter, labels, alert } = subscription;
+  const { id, filter, labels, alert, paused } = subscription;
+  const action = paused ? "Resume" : "Pause";
   const actions = element(
     "span.end.row",
     linkButton("Edit", `Edit ${id}`, () => edit(subscription)),
     linkButton("Watch", `Watch ${id}`, () => watch(id)),
+    linkButton(action, `${action} ${id}`, () => setPaused(id, !paused)),
     linkButton("Delete", `Delete ${id}`, () => remove(id)),
   );
   const pills = Object.entries(labels).map((pair) => element("span.pill", pair.join("=")));
   if (alert) pills.unshift(element("span.pill.warn", `alert: ${formatPolicy(alert)}`));
+  if (paused) pills.unshift(element("span.pill.bad", "paused"));
   return element(
     "li",
     element("div.row", element("strong", id), element("span.muted.notes"), actions),
@@ -100,14 +103,24 @@ function entry(subscription) {
   );
 }
 
-async function remove(id) {
-  if (!confirm(`Delete the subscription ${id}?`)) return;
-  setOutcome(byId("deleted"), "", `Waiting for the job to delete ${id}…`);
+function remove(id) {
+  if (confirm(`Delete the subscription ${id}?`)) change("DELETE", id, "delete");
+}
+
+async function setPaused(id, paused) {
+  if (await change("PATCH", id, paused ? "pause" : "resume", { paused })) showPaused(id, paused);
+}
+
+/** Send a change, show its outcome, and return whether it succeeded. The verb ends in "e". */
+async function change(method, id, verb, body) {
+  setOutcome(byId("changed"), "", `Waiting for the job to ${verb} ${id}…`);
   try {
-    await request("DELETE", changePath(id));
-    setOutcome(byId("deleted"), "good", `The job has deleted ${id}.`);
+    await request(method, changePath(id), body);
+    setOutcome(byId("changed"), "good", `The job has ${verb}d ${id}.`);
     await loadSubscriptions();
+    return true;
   } catch (error) {
-    setOutcome(byId("deleted"), "bad", error.message);
+    setOutcome(byId("changed"), "bad", error.message);
+    return false;
   }
 }

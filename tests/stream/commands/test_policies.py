@@ -5,6 +5,7 @@ import math
 import time
 from pathlib import Path
 
+import pyarrow as pa
 import pytest
 
 import tocsin as library
@@ -15,7 +16,8 @@ from tocsin.index.tools.preview import preview_filter
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.stream.counts.store import CountStore
 from tocsin.stream.sampling.policy_preview import preview_policy
-from tocsin.stream.sampling.recent_events import History
+from tocsin.stream.sampling.preview_report import report_preview
+from tocsin.stream.sampling.recent_events import History, Sample
 
 HOT = {"per": ["host"], "on_change": True, "for": "5m", "resolved": True}
 PATTERN = json.dumps({"event_pattern": {"a": [1]}, "alert": {"cooldown": "1m"}})
@@ -33,6 +35,10 @@ NO_BROKER = "--set=kafka.bootstrap_servers=127.0.0.1:1"
             "a=1 --count 3 --within 1m --distinct port --cooldown forever",
             {"count": 3, "within": "1m", "distinct": "port", "cooldown": "forever"},
         ),
+        ("a=1 --on-change --until a=2 --repeat 1h30m", {"on_change": True, "until": "a=2", "repeat": "1h30m"}),
+        ("a=1 --changed price --by -10%", {"changed": "price", "by": "-10%"}),
+        ("a=1 --silence 1w --expect true", {"silence": "1w", "expect": True}),
+        ('a=1 --per h --silence 1w --expect [{"h":7}]', {"per": ["h"], "silence": "1w", "expect": [{"h": 7}]}),
         (PATTERN.replace(" ", ""), {"cooldown": "1m"}),
         ('{"event_pattern":{"a":[1]},"alert":null} --cooldown 1m', {"cooldown": "1m"}),
     ],
@@ -55,8 +61,11 @@ def test_subscribe_takes_a_policy_as_options_or_json(tocsin, arguments, policy):
         (["a = 1", "--per", "\udcff", "--cooldown", "1m"], "UTF-8"),
         (["@-", "--alert", "@-"], "stdin"),
         ([PATTERN, "--cooldown", "1h"], "the record has an alert policy"),
+        (["a = 1", "--on-change", "--until", "a = 2 and\nb = = 3"], "\n  b = = 3\n      ^"),
+        (["a = 1", "--silence", "1m", "--expect", "host=a"], 'a list such as [{"host": "a"}]'),
+        (["@-", "--on-change", "--until", "@-"], "stdin"),
     ],
-    ids=range(9),
+    ids=range(12),
 )
 def test_a_bad_policy_is_rejected_before_connecting(arguments, message):
     for command in (["subscribe", "s"], ["preview"]):
@@ -83,7 +92,7 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         return in_process(*(f"--set={name}={value}" for name, value in names.items()), *arguments, stdin=stdin)
 
     with library.Client(settings=job.settings) as client:
-        client.subscribe("hot", "load > 90", alert=HOT)
+        client.subscribe("hot", "load > 90", alert=HOT, paused=True)
         client.subscribe("plain", "load > 90")
         job.start()
         job.catch_up()
@@ -94,7 +103,9 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4, 0, 0)], None)
         counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4}
         assert (client.alert_count("hot"), client.alert_count("plain")) == (library.AlertCount("hot", **counts), None)
-        assert (counts | {"alert": HOT}).items() <= json.loads(run("subscriptions", "get", "hot").stdout).items()
+        assert (counts | {"alert": HOT, "paused": True}).items() <= json.loads(
+            run("subscriptions", "get", "hot").stdout
+        ).items()
         assert "keys" not in run("subscriptions", "get", "plain").stdout
         for command in (("subscriptions", "list"), ("index", "export")):
             lines = run(*command).stdout
@@ -157,12 +168,71 @@ def test_a_preview_merges_the_partitions_by_time_and_keeps_their_order(fresh, pu
     assert alerts(fresh, "--per", "$headers.site", "--count", "2", "--within", "5m")["firing"] == 1
     assert alerts(fresh, "--per", "$key", "--silence", "10m", "--resolved") == {
         "events": 4, "matches": 3, "seconds": 58 * 60, "firing": 0, "silent": 2, "resolved": 1, "keys": 2,
+        "warnings": [],
     }  # fmt: skip
     assert fresh("preview", "load > 90", "--per", "$key", "--on-change", "--resolved").stdout.splitlines()[1] == (
         "the policy would have sent 3 alerts for 2 keys (2 firing, 1 resolved), from 4 events over 0:58:00, of which 3 "
         "matched"
     )
     assert "no event has lod; did you mean load?" in fresh("preview", "load > 9", "--per=lod", "--cooldown=1m").stdout
+
+
+def test_a_preview_warns_of_late_events_unrelated_events_and_names_without_values():
+    def report(policy, *timed):
+        record = {"filter": "load > 90", "alert": policy, "paused": True}
+        subscription = decode_subscription("s", json.dumps(record).encode())
+        events = [decode_event(json.dumps(event | {"host": {"name": "a"}}).encode()) for _, event in timed]
+        history = History({at: minute * 60_000_000 for at, (minute, _) in enumerate(timed)}, 10**10)
+        return report_preview(subscription, Sample(events, [], [""] * len(events), 0, history), 0)
+
+    timed = (9, {"load": 95}), (0, {"load": 5}), (10, {"memory": 1})
+    found = report({"per": "host.name", "on_change": True}, *timed)
+    late, unrelated = found.alerts.warnings
+    assert (found.matches, found.alerts.firing, found.problems) == (1, 1, [])
+    assert (late.startswith("1 late event"), "the option until" in unrelated) == (True, True)
+    found = report({"per": ["host", "zone"], "on_change": True, "until": "lod < 80"}, *timed)
+    assert [(one.attribute, one.kind) for one in found.problems] == [
+        ("host", "misread"), ("zone", "absent"), ("lod", "absent"),
+    ]  # fmt: skip
+    assert "such as 'host.name'" in report({"changed": "host"}, *timed).problems[0].message
+    assert report({"per": "host.name", "silence": "1m", "expect": [{"host.name": "b"}]}, *timed).alerts.silent == 2
+
+
+def test_the_tools_say_that_a_subscription_is_paused(tmp_path):
+    matcher = library.Matcher()
+    matcher.add_many({"off": "a = 1", "on": "a = 1"})
+    matcher.pause("off")
+    assert matcher.explain("off", {"a": 1}).paused
+    matcher.save(tmp_path)
+
+    def run(*arguments):
+        return index_commands.tocsin(tmp_path, *arguments, stdin='{"a": 1}')
+
+    assert run("explain", "off", "-").stdout.startswith("off is paused and does not match")
+    report = json.loads(run("explain", "-", "--json").stdout)
+    assert (report["matching"], [(one["paused"], one["distance"]) for one in report["nearest"]]) == (
+        ["on"],
+        [(True, 1)],
+    )
+    assert "is paused" in run("check", '{"event_pattern": {"a": [1]}, "paused": true}', "-").stderr
+    assert json.loads(run("verify", "-", "--json").stdout)["differing"] == 0
+    assert run("index", "verify").returncode == 0
+    matcher.resume("off")
+    assert [match.id for match in matcher.match({"a": 1})] == ["off", "on"]
+    with pytest.raises(library.TocsinError, match="no subscription 'other'"):
+        matcher.pause("other")
+
+
+def test_a_table_has_the_expected_keys_of_different_policies_in_one_struct():
+    policies = [{"per": [name], "silence": "1m", "expect": [{name: "a"}]} for name in ("host", "zone")]
+    table = pa.table({"id": ["a", "b"], "filter": ["a = 1"] * 2, "alert": policies, "paused": [True, None]})
+    for rows in (table, table.to_pandas()):
+        matcher = library.Matcher()
+        matcher.add_many(rows)
+        assert [(one.alert, one.paused) for one in matcher.subscriptions()] == [
+            (policies[0], True),
+            (policies[1], False),
+        ]
 
 
 def test_the_gaps_of_a_sample_are_no_silence(fresh, publish):

@@ -17,6 +17,12 @@ from tocsin.stream.monitoring.instruments import Instruments
 
 pytestmark = pytest.mark.slow
 
+POLICIES = [
+    {"on_change": True, "until": "a = 2", "repeat": "90m"},
+    {"changed": "a", "by": 0.5},
+    {"per": ["host"], "silence": "7d", "expect": [{"host": "a"}]},
+]
+
 
 class JobWithoutSpark:
     """The job's subscription query on a thread, with its lock and its HTTP endpoint."""
@@ -71,8 +77,15 @@ def test_put_accepts_what_get_returns_for_any_id(job):
         assert stored.items() >= (record | {"id": "..", "filter": "a = 1"}).items()
         assert api("PUT", path, stored | {"priority": 3}).status == 200
         assert api("GET", path).body == stored | {"priority": 3}
+        for policy in POLICIES:
+            assert api("PUT", path, record | {"alert": policy, "paused": True}).status == 200
+            stored = api("GET", path).body
+            assert (stored["alert"], stored["paused"], api("PUT", path, stored).status) == (policy, True, 200)
+        assert api("PATCH", path, {"paused": False}).status == 200
+        assert api("GET", path).body == stored | {"paused": False}
+        assert api("PATCH", path, {"paused": True, "priority": 1}).error == (422, "request.invalid")
         assert api("DELETE", path).status == 200
-        assert api("GET", path).error == (404, "not_found")
+        assert api("GET", path).error == api("PATCH", path, {"paused": False}).error == (404, "not_found")
 
         largest = '{"filter": "a = 1"}'.ljust(job.settings.limits.record_bytes)
         assert api("PUT", path, largest).error == (422, "subscription.record_too_large")

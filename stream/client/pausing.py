@@ -1,0 +1,82 @@
+"""Pauses and resumes a subscription by writing the accepted version again, without undoing anyone's change."""
+
+from __future__ import annotations
+
+import threading
+
+import msgspec
+
+from tocsin.index.api.conversion import from_subscription_record
+from tocsin.schemas.codecs.json_codec import encode_subscription
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.client import encoding
+from tocsin.stream.client.acceptance import Acceptance, Outcomes
+from tocsin.stream.client.catalog import Catalog
+from tocsin.stream.client.connection import Connection
+from tocsin.stream.client.results import Receipt, WaitTimeout
+from tocsin.stream.client.transaction import Transactions, Write, keys_of_others
+from tocsin.stream.common import deadline
+from tocsin.stream.common.offsets import Offsets
+
+
+class Pausing:
+    """Sets the field ``paused``. Thread-safe.
+
+    Kafka has no conditional write, so a change takes these steps:
+
+    1. Note the end of the topic. If the job has not read a record of the id below it, wait for the job.
+    2. Look up the accepted version, and send it with the new field in a transaction.
+    3. Commit only if nobody else has written the id since step 1.
+    """
+
+    def __init__(self, connection: Connection, catalog: Catalog, outcomes: Outcomes) -> None:
+        self._connection = connection
+        self._catalog = catalog
+        self._outcomes = outcomes
+        self._topic = connection.settings.topics.subscriptions
+        self._lock = threading.Lock()  # the transactions of two threads would fence each other
+
+    def set_paused(self, id_: str, paused: bool, wait: bool, seconds: float) -> Receipt:
+        """Write the change. The arguments and errors are those of `tocsin.Client.pause`."""
+        connection = self._connection
+        encoding.require_json(connection.settings.subscriptions.format)
+        key = encoding.subscription_key(id_, connection.settings)
+        connection.ensure_topic(self._topic)
+        acceptance = Acceptance(connection, self._outcomes)
+        # Step 1.
+        indexed, end = connection.indexed(), connection.end(self._topic)
+        if key in keys_of_others(connection, indexed, end, ()):
+            try:
+                acceptance.await_job(end, seconds)
+            except WaitTimeout as error:
+                raise TocsinError(
+                    f"nothing was changed, because the job has not read an earlier change of {id_!r:.80}; check with "
+                    f"'tocsin status' that the job is running, or send the whole subscription again"
+                ) from error
+        receipt = self._write(id_, Write(key, self._edited_record(id_, paused), []), end)
+        if wait:
+            acceptance.confirm(key, receipt, seconds)
+        return receipt
+
+    def _edited_record(self, id_: str, paused: bool) -> bytes:
+        settings = self._connection.settings
+        if (accepted := self._catalog.get(id_.encode())) is None:
+            raise TocsinError(f"the job {settings.job.name} has no subscription {id_!r:.80}; check the id")
+        edited = msgspec.structs.replace(accepted, paused=paused)
+        value = encode_subscription(edited)
+        if len(value) > settings.limits.record_bytes:  # a filter is shorter as text than as a tree
+            fields = msgspec.structs.asdict(from_subscription_record(edited))
+            del fields["id"]
+            value = encoding.subscription_value({}, fields)
+        encoding.check_subscription(id_, value, settings)
+        return value
+
+    def _write(self, id_: str, write: Write, since: Offsets) -> Receipt:
+        connection = self._connection
+        with deadline.holding(self._lock, "other changes"):
+            transactions = Transactions(connection, "edit")
+            with transactions.transaction():
+                own = transactions.send([write])  # step 2
+                if write.key in keys_of_others(connection, since, connection.end(self._topic), own):  # step 3
+                    raise TocsinError(f"nothing was changed, because {id_!r:.80} was written meanwhile; try again")
+        return Receipt(self._topic, *own.pop())
