@@ -21,6 +21,7 @@ from tocsin.stream.commands.admin.preview import preview
 from tocsin.stream.commands.admin.similar import similar
 from tocsin.stream.commands.admin.verify import verify
 from tocsin.stream.commands.broker import broker
+from tocsin.stream.commands.client.alerts_firing import alerts_firing
 from tocsin.stream.commands.client.check import check
 from tocsin.stream.commands.client.dead_letters import dead_letters
 from tocsin.stream.commands.client.listen import listen
@@ -187,9 +188,17 @@ alerts = typer.Typer(no_args_is_help=True)
 app.add_typer(
     alerts,
     name="alerts",
-    help="Maintain the state of alert policies.",
-    epilog=_epilog("tocsin alerts reset"),
+    help="Show what is firing, and maintain the state of alert policies.",
+    epilog=_epilog("tocsin alerts firing"),
     rich_help_panel=MAINTAIN_PANEL,
+)
+_add(
+    alerts_firing,
+    INSPECT_PANEL,
+    "tocsin alerts firing hot",
+    "tocsin alerts firing --label desk=ops",
+    name="firing",
+    to=alerts,
 )
 _add(alerts_reset, MAINTAIN_PANEL, "tocsin alerts reset --yes", name="reset", to=alerts)
 

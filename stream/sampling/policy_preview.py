@@ -51,7 +51,7 @@ def preview_policy(
 
     After ``seconds`` the period ends early. The clock then stays behind, as it does while the job has a backlog.
     """
-    oracle, deadline = AlertOracle(), monotonic() + seconds
+    oracle, deadline = AlertOracle(history.grace), monotonic() + seconds
     oracle.put(msgspec.structs.replace(subscription, not_before=None, not_after=None, paused=False))
     times: dict[int, int] = {}
     alerts = []

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from confluent_kafka import Message
 
+from tocsin.index.reference.alert_oracle import DEFAULT_GRACE
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Event
@@ -43,10 +44,13 @@ class History(NamedTuple):
         the events before the period that the sample covers in every partition, where gaps would look like silence.
     clock
         The alert clock when the sample was read.
+    grace
+        The job's grace period.
     """
 
     times: dict[int, int]
     clock: int
+    grace: int = DEFAULT_GRACE
 
 
 class Sample(NamedTuple):
@@ -72,7 +76,8 @@ def sample_of_topic(settings: Settings, size: int) -> Sample:
     records = sorted(_read(settings, ranges), key=lambda record: (record.timestamp()[1], record.offset()), reverse=True)
     sample, valid = decode_records(settings, records)
     truncated = [key for key in ranges if ranges[key] != retained[key]]
-    return sample._replace(history=_history(valid, _period_start(records, truncated, now), now))
+    history = _history(valid, _period_start(records, truncated, now), now)
+    return sample._replace(history=history._replace(grace=round(settings.job.alert_grace_seconds * 1e6)))
 
 
 def read_event_at(settings: Settings, topic: str, partition: int, offset: int) -> Event | None:

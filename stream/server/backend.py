@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from contextvars import Context
+from datetime import UTC, datetime
 from functools import partial
 from typing import Annotated, Generic, TypeVar
 
 from fastapi import Depends, Request
 
 from tocsin.index.api.matcher import Matcher
+from tocsin.index.api.results import Incident
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.client import Client
 from tocsin.stream.client.sharing import Lazy, SharedCall
@@ -37,6 +40,9 @@ MAX_READS = 8
 MAX_PREVIEWS = 2
 """How many previews are evaluated at once. More would only take the interpreter from the other requests."""
 
+FIRING_SECONDS, FIRING_PAUSE_PER_WORK = 5.0, 4.0
+"""Listing what is firing replays the alert log, which may take at most a fifth of the server's time."""
+
 STATUS_SECONDS = 0.5
 ERROR_SECONDS = 0.5
 
@@ -47,9 +53,11 @@ class Cached(Generic[Result]):
     """Reuses a function's result for ``seconds``. Concurrent callers share one call, even one that fails.
 
     The call is free of its caller's deadline, so that an impatient caller cannot spoil the result for the others.
+    With ``pause_per_work``, an outcome is reused for at least that multiple of the time that the call took.
     """
 
-    def __init__(self, compute: Callable[[], Result], seconds: float) -> None:
+    def __init__(self, compute: Callable[[], Result], seconds: float, pause_per_work: float = 0) -> None:
+        self._pause_per_work = pause_per_work
         self._compute = compute
         self._seconds = seconds
         self._lock = threading.Lock()
@@ -59,12 +67,13 @@ class Cached(Generic[Result]):
     def __call__(self) -> Result:
         """Return the result."""
         with deadline.holding(self._lock, "the brokers or the job"):
-            if time.monotonic() >= self._expiry:
+            if (began := time.monotonic()) >= self._expiry:
                 try:
                     self._outcome, seconds = Context().run(self._compute), self._seconds
                 except TocsinError as error:
                     self._outcome, seconds = error, ERROR_SECONDS
-                self._expiry = time.monotonic() + seconds
+                ended = time.monotonic()
+                self._expiry = ended + max(seconds, (ended - began) * self._pause_per_work)
             if isinstance(self._outcome, TocsinError):
                 raise self._outcome
             return self._outcome
@@ -80,6 +89,7 @@ class Backend:
         self.feed = Feed(self.client)
         self.status = Cached(partial(status_of, settings), STATUS_SECONDS)
         self.sample = Cached(self._take_sample, SAMPLE_SECONDS)
+        self.firing = Cached(self._list_firing, FIRING_SECONDS, FIRING_PAUSE_PER_WORK)
         self._matcher = Lazy(partial(Matcher.open, settings.job.index_dir, limits=settings.limits), "the index")
         self._probe = SharedCall(partial(self.client.connection.has_topic, settings.topics.subscriptions))
         self._reads = threading.Semaphore(MAX_READS)
@@ -102,6 +112,11 @@ class Backend:
     def _take_sample(self) -> Sample:
         with deadline.within(SAMPLING_SECONDS, self.lifetime):
             return sample_of_topic(self.settings, SAMPLE_SIZE)
+
+    def _list_firing(self) -> tuple[datetime, list[Incident]]:
+        with deadline.within(math.inf, self.lifetime):
+            self.require_brokers(None)
+            return datetime.now(UTC), self.client.firing()
 
     def matcher(self) -> Matcher:
         """Return a matcher for the latest version of the index."""

@@ -1,10 +1,12 @@
-"""The routes that observe the job: its status, its notifications and its dead letters."""
+"""The routes that observe the job: its status, its notifications, what is firing, and its dead letters."""
 
+from datetime import datetime
 from typing import Annotated
 
 import msgspec
 from fastapi import APIRouter, Query, Response
 
+from tocsin.index.api.results import Incident
 from tocsin.schemas.codecs.notification_codec import format_timestamp
 from tocsin.stream.client.dead_letters import Selection
 from tocsin.stream.client.reader import read_topic
@@ -14,6 +16,7 @@ from tocsin.stream.config.secrets import redact
 from tocsin.stream.monitoring.status import Status
 from tocsin.stream.server.backend import BackendParameter
 from tocsin.stream.server.notification_stream import EVENT_STREAM, EventStream, Listener
+from tocsin.stream.server.subscription_routes import parse_labels
 from tocsin.stream.server.wire import SCHEMAS, Error, json_response
 
 SHOWN_BYTES = 2000
@@ -48,6 +51,14 @@ class RejectedRecords(msgspec.Struct):
     dead_letters: list[RejectedRecord]
 
 
+class Incidents(msgspec.Struct):
+    """The first open runs and silences, by subscription and start, out of ``total``. They were read at ``time``."""
+
+    incidents: list[Incident]
+    total: int
+    time: datetime
+
+
 @router.get("/status", **SCHEMAS.route(JobStatus))
 def get_status(backend: BackendParameter) -> Response:
     """Return the job's state, lag, index size and rates. Measuring the rates takes one second."""
@@ -68,6 +79,20 @@ def stream_notifications(
     if deadline.has_passed():  # the request may have been abandoned, and then nothing would end the listener
         listener.end(Error("unavailable", "the brokers did not answer in time; connect again"))
     return EventStream(listener)
+
+
+@router.get("/firing", **SCHEMAS.route(Incidents))
+def list_firing(
+    backend: BackendParameter,
+    subscription: Annotated[str | None, Query(description="Return only those of this id.")] = None,
+    label: Annotated[tuple[str, ...], Query(description="Require a label, as NAME=VALUE. Repeatable.")] = (),
+    limit: Annotated[int, Query(ge=1, le=100_000)] = 1000,
+) -> Response:
+    """Return the open runs and silences. The list is reused for five seconds, or longer if it was slow to read."""
+    labels = parse_labels(label).items()
+    time, incidents = backend.firing()
+    found = [one for one in incidents if subscription in (None, one.id) and labels <= one.labels.items()]
+    return json_response(Incidents(found[:limit], len(found), time))
 
 
 @router.get("/dead-letters", **SCHEMAS.route(RejectedRecords))

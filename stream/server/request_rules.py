@@ -23,6 +23,7 @@ GET_SECONDS, OTHER_SECONDS = 10.0, 30.0
 ROUTE_SECONDS = {
     **dict.fromkeys(("list_subscriptions", "get_subscription", "explain"), 120.0),  # the first copies the state topic
     "match": 120.0,  # the first may have to compile the kernels
+    "list_firing": 120.0,  # it may have to replay the alert log
     "get_status": 30.0,  # it may have to wait for both a silent job and silent brokers
 }
 """Exceptions to these default time limits, by the name of the route's function."""
@@ -38,6 +39,9 @@ MAX_REQUESTS = 400
 
 MAX_CHANGES = 320
 """Changes wait while the job is stopped, and must leave room for the routes that do not need it."""
+
+MAX_LISTINGS = 16
+"""Requests for what is firing share one replay of the alert log, and must not pile up behind it."""
 
 TIMEOUT = Query(gt=0, le=120, description="The time limit in seconds. The default depends on the route.")
 OptionalTimeout = Annotated[float | None, TIMEOUT]
@@ -105,6 +109,8 @@ def _admitted(request: Request) -> Iterator[None]:
     limits = {} if request.scope["path"] == "/api/status" else {"requests": MAX_REQUESTS}
     if request.method in ("PUT", "PATCH", "DELETE"):
         limits["changes"] = MAX_CHANGES
+    if request.scope["path"] == "/api/firing":
+        limits["listings of what is firing"] = MAX_LISTINGS
     for kind, most in limits.items():
         if running[kind] >= most:
             message = f"{most} {kind} are in progress; check 'tocsin status', and send this one again later"

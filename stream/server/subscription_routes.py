@@ -58,12 +58,18 @@ _patch_decoder = msgspec.json.Decoder(SubscriptionPatch)
 
 
 class AlertActivity(msgspec.Struct):
-    """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set."""
+    """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set.
+
+    ``late`` counts the events that it ignored, and ``unrelated`` the runs that were ended by an event which lacks an
+    attribute that the filter compares.
+    """
 
     keys: int = 0
     alerts: int = 0
     suppressed: int = 0
     evicted: int = 0
+    late: int = 0
+    unrelated: int = 0
 
 
 class Activity(msgspec.Struct):
@@ -97,11 +103,7 @@ def list_subscriptions(
     prefix: Annotated[str, Query(description="Require this start of the id.")] = "",
 ) -> Response:
     """Return a page of the subscriptions that the job has accepted."""
-    if not all("=" in pair for pair in label):
-        raise ValidationError("request.invalid", "a label has no value; write it as NAME=VALUE", "label")
-    labels = dict(pair.split("=", 1) for pair in label)
-    if len(labels) < len(set(label)):
-        raise ValidationError("request.invalid", "a label is given with two values; give each label once", "label")
+    labels = parse_labels(label)
     backend.require_brokers(timeout)
     found = backend.client.subscriptions(after=after, limit=limit + 1, labels=labels, prefix=prefix)
     last = found[limit - 1].id if len(found) > limit else None
@@ -144,6 +146,16 @@ def delete_subscription(backend: BackendParameter, id: str, wait: Wait = True, t
     return json_response(backend.client.unsubscribe(id, wait=wait, timeout=timeout))
 
 
+def parse_labels(pairs: tuple[str, ...]) -> dict[str, str]:
+    """Return the labels that the query parameter ``label`` requires."""
+    if not all("=" in pair for pair in pairs):
+        raise ValidationError("request.invalid", "a label has no value; write it as NAME=VALUE", "label")
+    labels = dict(pair.split("=", 1) for pair in pairs)
+    if len(labels) < len(set(pairs)):
+        raise ValidationError("request.invalid", "a label is given with two values; give each label once", "label")
+    return labels
+
+
 def require_subscription(backend: Backend, id_: str) -> Subscription:
     """Return an accepted subscription, or end the request."""
     found = backend.client.get(id_)
@@ -180,7 +192,7 @@ def _with_activity(backend: Backend, subscriptions: list[Subscription]) -> list[
         found = Activity() if count is None else Activity(count.matches, count.last_match)
         if subscription.alert is not None and alerts is not None:
             own = alerts.get(subscription.id)
-            found.alert = AlertActivity(own.keys, own.alerts, own.suppressed, own.evicted) if own else AlertActivity()
+            found.alert = msgspec.convert(own, AlertActivity, from_attributes=True) if own else AlertActivity()
         return found
 
     return [AcceptedSubscription(**msgspec.structs.asdict(one), activity=activity(one)) for one in subscriptions]

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 
 from tests.support.browser import chromium, needs_browser
+from tests.support.stream.console import run_command
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import PATIENCE, TOKEN, served
 from tocsin.stream.client.client import Client
@@ -117,7 +118,7 @@ def test_a_subscription_is_saved_notified_explained_and_deleted_with_all_text_sh
     expect(entry).to_have_count(0)
 
 
-def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_status_and_key(page, api):
+def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_status_and_key(page, api, live):
     page.goto(api.url)
     page.fill("#filter", "late > 80")
     page.click("#policy summary")
@@ -125,23 +126,52 @@ def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_stat
     expect(page.locator("#filter-error")).to_contain_text("Alert policy: on_change needs per")
     page.fill("#policy [name=per]", "note, airport")
     page.get_by_label("Resolved").check()
+    page.fill("#policy [name=until]", "late < 9 and\nlate = = 1")
+    expect(page.locator("#filter-error")).to_contain_text("Alert policy, until, line 2, column 8")
+    page.fill("#policy [name=until]", "late < 9")
     expect(page.locator("#preview")).to_contain_text("The policy would have sent")
     page.fill("#id", "alerting")
     page.click("#save")
     entry = page.locator("#subscriptions li", has_text="alerting")
-    expect(entry.locator(".pill")).to_have_text("alert: per airport and note, on_change, resolved")
+    expect(entry.locator(".pill")).to_have_text("alert: per airport and note, on_change, resolved, until late < 9")
 
     expect(page.locator("#live-state")).to_contain_text("live")
-    for late in (90, 95, 5):
+    for late in (90, 50, 95):
         api("POST", "/api/events?key=one-partition", {"airport": "SFO", "late": late, "note": MARKUP})
+    firing = page.locator("#firing li", has_text="airport=SFO")
+    expect(firing).to_contain_text(f"firingalertingairport=SFO note={MARKUP}since")
+    listed = run_command("alerts", "firing", "alerting", "--config", str(live[0].folder / "tocsin.toml"))
+    incident = json.loads(listed.stdout)
+    assert api("GET", "/api/firing?subscription=alerting").body["incidents"] == [incident]
+    assert api("GET", "/api/firing?label=a=b").body["total"] == 0
+    expect(firing).to_contain_text(incident["incident"])
+    api("POST", "/api/events?key=one-partition", {"airport": "SFO", "late": 5, "note": MARKUP})
     alerts = [f"{status} airport=SFO note={MARKUP}" for status in ("resolved", "firing")]
     expect(page.locator("#notifications td:has(.pill)")).to_have_text(alerts)
     page.locator("#notifications tr").first.click()
     expect(page.locator("#explanation .notice")).to_have_text(
-        f"Alert {alerts[0]}. This explains the event that ended it."
+        f"Alert {alerts[0]}, incident {incident['incident']}. This explains the event that ended it."
     )
     expect(entry).to_contain_text("2 alerts · 1 suppressed")
     assert page.locator("main :is(img, b, i)").count() == 0
+
+    entry.get_by_text("Pause", exact=True).click()
+    expect(entry.locator(".pill").first).to_have_text("paused")
+    expect(page.locator("#paused")).to_be_checked()
+    resumed = run_command("subscriptions", "resume", "alerting", "--config", str(live[0].folder / "tocsin.toml"))
+    assert resumed.returncode == 0, resumed.stderr
+    expect(entry.locator(".pill")).to_have_count(1)
+
+    page.click("#clear")
+    page.fill("#filter", "order exists")
+    page.fill("#id", "alerting")
+    page.click("#policy summary")
+    for name, text in (("per", "order"), ("silence", "1s"), ("expect", '[{"order": 9007199254740993}]')):
+        page.fill(f"#policy [name={name}]", text)
+    page.click("#pause")
+    page.click("#save")
+    page.locator("#notifications tr", has_text="silent order=9007199254740993").click()
+    expect(page.locator("#explanation")).to_contain_text("there is no event to explain")
 
     policy = {"per": ["a, b"], "count": 2, "within": "1m", "epoch": " x"}
     api("PUT", "/api/subscriptions/alerting", {"filter": "late > 80", "alert": policy})
@@ -203,7 +233,7 @@ def test_a_new_user_gets_a_notification_and_deletes_the_subscription_by_keyboard
     page.keyboard.press("Shift+Tab")
     expect(rows.last).to_be_focused()
     page.keyboard.press("Escape")
-    expect(page.get_by_role("button", name="Pause")).to_be_focused()
+    expect(page.get_by_role("button", name="Pause", exact=True)).to_be_focused()
     expect(rows).to_have_count(3)
 
     entry = page.locator("#subscriptions li")

@@ -10,6 +10,7 @@ import typer
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.client.subscribe import IdArgument, parse_labels
+from tocsin.stream.commands.support.listing import SHOWN_CHARACTERS as SHOWN_CHARACTERS
 from tocsin.stream.commands.support.listing import print_table, wants_json
 from tocsin.stream.commands.support.options import (
     ConfigOption,
@@ -17,12 +18,18 @@ from tocsin.stream.commands.support.options import (
     SetOption,
     load,
     print_message,
+    print_warning,
     printable,
     write_line,
 )
 
 if TYPE_CHECKING:
     from tocsin.index.api.results import Subscription
+
+LATE_EVENTS = (
+    "the policy has ignored late events; send them in order, or raise job.alert_grace_seconds. If an event had a time "
+    "far in the future, change the policy's epoch"
+)
 
 
 def subscriptions_list(
@@ -72,8 +79,9 @@ def subscriptions_get(
 ) -> None:
     """Show the subscription that the job has accepted for an id, with its filter as text and its match count.
 
-    For an alert policy it also shows the keys in memory, the alerts, the suppressed matches and the evicted keys. The
-    counts are approximate, and are read from job.checkpoint_dir. The exit code is 1 if there is no such subscription.
+    For an alert policy it also shows the keys in memory, the alerts, the suppressed matches, the evicted keys, the late
+    events and the runs that unrelated events ended. The counts are approximate, and are read from job.checkpoint_dir.
+    The exit code is 1 if there is no such subscription.
     """
     settings = load(context, config, overrides)
     from tocsin.stream.commands.support.kafka import open_client
@@ -91,7 +99,10 @@ def subscriptions_get(
             count = client.match_count(id_)
             fields |= {"matches": 0, "last_match": None} if count is None else msgspec.to_builtins(count)
             if subscription.alert is not None:
-                fields |= msgspec.to_builtins(client.alert_count(id_) or AlertCount(id_, 0, 0, 0, 0))
+                alerts = client.alert_count(id_) or AlertCount(id_, 0, 0, 0, 0)
+                fields |= msgspec.to_builtins(alerts)
+                for message in (*alerts.warnings(), *[LATE_EVENTS] * bool(alerts.late)):
+                    print_warning(message)
         except TocsinError as error:
             print_message(f"tocsin: warning: {error}")
     if wants_json(json):

@@ -95,9 +95,10 @@ function paint(errorAt) {
 function showError(error) {
   const place = error?.line ? `Line ${error.line}, column ${error.column}: ` : "";
   const isInPolicy = Boolean(error?.path?.startsWith("$.alert"));
-  setNotice(byId("filter-error"), error && (isInPolicy ? `Alert policy${place && ", until"}: ` : "") + place + error.message);
+  const placeInUntil = error?.path?.replace("$.alert.", ", ").match(/^, until, line.*/)?.[0] ?? "";
+  setNotice(byId("filter-error"), error && (isInPolicy ? `Alert policy${placeInUntil}: ` : place) + error.message);
   filter.ariaInvalid = error?.status === 422 && !isInPolicy;
-  if (place && !isInPolicy) paint(stringIndex(filter.value, error.line, error.column));
+  if (place) paint(stringIndex(filter.value, error.line, error.column));
 }
 
 /** Convert a line and a column in code points, both from 1, to an index in UTF-16 units. */

@@ -78,6 +78,8 @@ function notes({ priority, mode, topic, activity }) {
     alert && `${formatNumber(alert.suppressed)} suppressed`,
     alert && formatCount(alert.keys, "key", "keys"),
     alert?.evicted && `${formatNumber(alert.evicted)} evicted`,
+    alert?.late && `${formatNumber(alert.late)} ignored as late`,
+    alert?.unrelated && `${formatNumber(alert.unrelated)} ended by unrelated events; set until`,
   ];
   return parts.filter(Boolean).join(" · ");
 }

@@ -12,6 +12,7 @@ from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, AvroNotificationEncoder, notification_as_json
 from tocsin.schemas.records import AlertDetails
 from tocsin.stream.client.streams import format_alert
+from tocsin.stream.commands.client.listen import _describe_alert
 from tocsin.stream.server import policy_schema
 from tocsin.stream.workers.record_headers import copied_headers
 
@@ -54,3 +55,8 @@ def test_the_api_page_describes_every_option_of_a_policy():
 def test_an_empty_text_in_a_key_is_not_shown_as_absent():
     alert = AlertDetails({"a": [""], "b": [], "c": [True, None, 1.5, "x"]}, "firing")
     assert format_alert(alert) == 'firing a="" b=(absent) c=true,null,1.5,x'
+
+
+def test_listen_shows_the_reference_and_the_incident():
+    assert _describe_alert(AlertDetails({}, "firing", reference={"price": [100]})) == "firing, was price=100"
+    assert _describe_alert(AlertDetails({"a": ["b"]}, "silent", "0f")) == "silent a=b, incident 0f"

@@ -100,12 +100,14 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         assert [one.alert for one in client.subscriptions()] == [HOT, None]
         assert client.replace(client.subscriptions()).unchanged == 2
         (checkpoint := Path(job.settings.job.checkpoint_dir)).mkdir(exist_ok=True)
-        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4, 0, 0)], None)
-        counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4}
+        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4, 5, 6)], None)
+        counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4, "late": 5, "unrelated": 6}
         assert (client.alert_count("hot"), client.alert_count("plain")) == (library.AlertCount("hot", **counts), None)
         assert (counts | {"alert": HOT, "paused": True}).items() <= json.loads(
             run("subscriptions", "get", "hot").stdout
         ).items()
+        warned = run("subscriptions", "get", "hot").stderr
+        assert ("6 runs were ended" in warned, "ignored late events" in warned) == (True, True)
         assert "keys" not in run("subscriptions", "get", "plain").stdout
         for command in (("subscriptions", "list"), ("index", "export")):
             lines = run(*command).stdout
@@ -170,7 +172,9 @@ def test_a_preview_merges_the_partitions_by_time_and_keeps_their_order(fresh, pu
         "events": 4, "matches": 3, "seconds": 58 * 60, "firing": 0, "silent": 2, "resolved": 1, "keys": 2,
         "warnings": [],
     }  # fmt: skip
-    assert fresh("preview", "load > 90", "--per", "$key", "--on-change", "--resolved").stdout.splitlines()[1] == (
+    on_change = "preview", "load > 90", "--per", "$key", "--on-change", "--resolved"
+    assert "warning: 1 late event was ignored" in fresh(*on_change).stdout
+    assert fresh(*on_change, "--set=job.alert_grace_seconds=600").stdout.splitlines()[1] == (
         "the policy would have sent 3 alerts for 2 keys (2 firing, 1 resolved), from 4 events over 0:58:00, of which 3 "
         "matched"
     )

@@ -9,7 +9,7 @@ import signal
 import socket
 import subprocess
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import ExitStack, closing
 
 import pytest
@@ -102,7 +102,22 @@ def test_every_route_rejects_unknown_parameters(api, routes):
     for method, path in routes:
         reply = api(method, f"{path}?lable=a")
         assert (reply.error, reply.body["path"]) == ((422, "request.invalid"), "lable")
-    assert api("GET", "/api/subscriptions?lable=a").body["message"].endswith("after, limit, label, timeout")
+    assert api("GET", "/api/subscriptions?lable=a").body["message"].endswith("after, limit, label, timeout, prefix")
+
+
+def test_listings_of_what_is_firing_share_one_replay_and_do_not_pile_up(overrides, monkeypatch):
+    replays, released = [], threading.Event()
+    monkeypatch.setattr(Backend, "require_brokers", lambda *_: None)
+    monkeypatch.setattr(Client, "firing", lambda _: (replays.append(1), released.wait(PATIENCE), [])[-1])
+    monkeypatch.setattr(request_rules, "MAX_LISTINGS", 3)
+    with served(load_settings(None, overrides, {})) as api, ThreadPoolExecutor(4) as pool:
+        replies = [pool.submit(api, "GET", "/api/firing") for _ in range(4)]
+        try:
+            assert next(as_completed(replies)).result().error == (429, "request.limit")
+        finally:
+            released.set()
+        assert sorted(reply.result().status for reply in replies) == [200, 200, 200, 429]
+    assert len(replays) == 1
 
 
 def test_a_route_that_hangs_is_abandoned_and_leaves_room_for_others(api, monkeypatch):
@@ -233,7 +248,7 @@ def test_the_console_loads_nothing_from_elsewhere_and_cannot_parse_markup(api):
 
 def test_the_description_covers_every_route_and_resolves_its_references(api, routes):
     document = api("GET", "/openapi.json").body
-    assert len(routes) == 16
+    assert len(routes) == 17
     assert set(re.findall(r"#/components/schemas/(\w+)", json.dumps(document))) == set(
         document["components"]["schemas"]
     )

@@ -1,0 +1,43 @@
+// The open runs and silences.
+
+import { request } from "./api.js";
+import { byId, element, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, updateList } from "./dom.js";
+import { formatKey, TONES } from "./policy.js";
+
+const SHOWN = 100;
+const list = byId("firing");
+const nextLoad = latestOnly();
+let search = "";
+
+export function startFiring() {
+  onSearch(byId("firing-query"), (text) => {
+    search = text;
+    loadFiring();
+  });
+}
+
+/** The search is a label, or else a subscription's id. */
+export async function loadFiring() {
+  const signal = nextLoad();
+  const query = new URLSearchParams({ limit: SHOWN, ...(search && { [search.includes("=") ? "label" : "subscription"]: search }) });
+  try {
+    const { incidents, total, time } = await request("GET", `firing?${query}`, undefined, signal);
+    updateList(list, incidents, (incident) => JSON.stringify(incident), entry);
+    list.nextElementSibling.hidden = false;
+    setText(byId("firing-note"), `${total > SHOWN ? `the first ${SHOWN} of ` : ""}${formatNumber(total)} as of ${formatTime(time)}`);
+    setNotice(byId("firing-error"), null);
+  } catch (error) {
+    if (!signal.aborted) setNotice(byId("firing-error"), error.message);
+  }
+}
+
+function entry({ id, key, status, since, incident }) {
+  const summary = element(
+    "div.row",
+    element(`span.pill.${TONES[status]}`, status),
+    element("strong", id),
+    element("span", key === null ? "(unknown key)" : formatKey(key)),
+    element("span.end.muted", `since ${new Date(since).toLocaleString("en-GB")} · incident ${incident}`),
+  );
+  return element("li", summary);
+}
