@@ -146,7 +146,7 @@ def test_due_report_follows_a_check_of_the_topics(watched: Watched) -> None:
     watched.watch.poll()
     watched.prepared.topics.check.assert_called_once_with(watched.ends)
     watched.prepared.removals.update.assert_called_once_with({0: 2}, {0: 3})
-    watched.reporter.report.assert_called_once_with(MetricsSnapshot(version=1), 5, 2, 1, {"addBatch": 5})
+    watched.reporter.report.assert_called_once_with(MetricsSnapshot(version=1), 5, 2, 1, {"addBatch": 5}, 1)
     watched.prepared.topics.check.side_effect = TocsinError("another topic")
     with pytest.raises(TocsinError, match="another topic"):
         watched.watch.poll()
