@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import sys
 from difflib import get_close_matches
 from typing import Any, Final, NamedTuple
 
@@ -278,7 +279,7 @@ def _format_expected(key: dict[str, list[Value]]) -> dict[str, Any]:
 
 
 def _is_number(value: Any) -> bool:
-    return type(value) in (int, float) and abs(value) < 1e308
+    return type(value) in (int, float) and abs(value) <= sys.float_info.max
 
 
 def _to_canonical(value: Value) -> Value:

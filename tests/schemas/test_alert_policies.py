@@ -1,6 +1,7 @@
 """A policy has one canonical form, and a contradictory or oversized one is rejected with its cause."""
 
 import json
+import sys
 
 import pytest
 
@@ -63,6 +64,13 @@ def test_an_option_has_a_canonical_form(given, canonical):
     policy = decoded(given).alert
     assert encode_policy(policy) == json.dumps(canonical, separators=(",", ":")).replace("e-07", "e-7").encode()
     assert decode_policy(encode_policy(policy)) == policy
+
+
+@pytest.mark.parametrize("number", [1e308, 10**308, sys.float_info.max])
+def test_a_policy_with_a_huge_number_can_be_read_back(number):
+    by = {"changed": "v", "by": f"{number:.16e}"}
+    for policy in map(parse_policy, (by, {"per": "k", "silence": "1m", "expect": [{"k": number}]})):
+        assert decode_policy(encode_policy(policy)) == policy
 
 
 @pytest.mark.parametrize(
