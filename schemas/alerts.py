@@ -267,11 +267,17 @@ def _parse_expected_key(key: Any, per: tuple[str, ...]) -> str:
         values = given if isinstance(given, list) else [] if given is None else [given]
         if not all(isinstance(value, str | bool) or _is_number(value) for value in values):
             raise _invalid("expect", f"has the key {key!r:.80}; use strings, numbers or booleans, or lists of them")
+        values = [part for value in values for part in _widen(value)]
         lists.append(b"[%b]" % b",".join(sorted({msgspec.json.encode(_to_canonical(value)) for value in values})))
     encoded = b"[%b]" % b",".join(lists)
     if len(encoded) > MAX_KEY_BYTES:
         raise _invalid("expect", f"has a key of {len(encoded):,} bytes; at most {MAX_KEY_BYTES:,} are allowed")
     return encoded.decode()
+
+
+def _widen(value: Value) -> tuple[Value, ...]:
+    """Return a value as an event has it: an integer beyond 64 bits is its digits and the nearest double."""
+    return (str(value), float(value)) if type(value) is int and not INT64_MIN <= value <= INT64_MAX else (value,)
 
 
 def _format_expected(key: dict[str, list[Value]]) -> dict[str, Any]:

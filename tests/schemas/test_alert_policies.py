@@ -7,7 +7,7 @@ import pytest
 
 from tocsin.schemas.alerts import decode_policy, encode_policy, parse_policy
 from tocsin.schemas.codecs.avro_codec import encode_subscription_avro
-from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
+from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription, encode_subscription
 from tocsin.schemas.errors import ValidationError
 
 
@@ -66,11 +66,19 @@ def test_an_option_has_a_canonical_form(given, canonical):
     assert decode_policy(encode_policy(policy)) == policy
 
 
-@pytest.mark.parametrize("number", [1e308, 10**308, sys.float_info.max])
+@pytest.mark.parametrize("number", [1e308, 10**308, sys.float_info.max], ids=["double", "integer", "largest"])
 def test_a_policy_with_a_huge_number_can_be_read_back(number):
     by = {"changed": "v", "by": f"{number:.16e}"}
     for policy in map(parse_policy, (by, {"per": "k", "silence": "1m", "expect": [{"k": number}]})):
         assert decode_policy(encode_policy(policy)) == policy
+
+
+def test_an_expected_integer_beyond_64_bits_has_the_values_that_it_has_in_an_event():
+    keys = [{"k": k} for k in (2**63, 2**63 + 1, -(2**63) - 1, [2**64, 1])]
+    policy = decoded({"per": "k", "silence": "1m", "expect": keys}).alert
+    sent = (decode_event(json.dumps(key).encode()).attributes["k"] for key in keys)
+    assert {frozenset(key["k"]) for key in policy.expected_keys} == set(map(frozenset, sent))
+    assert decode_policy(encode_policy(policy)) == policy
 
 
 @pytest.mark.parametrize(
