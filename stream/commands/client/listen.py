@@ -165,7 +165,7 @@ def _table(rows: Collection[_Match], title: str, shown: Console) -> Table:
     table.add_column("event", no_wrap=True, ratio=3)
     table.add_column("labels", no_wrap=True, ratio=4)
     if has_alerts := any(row.alert for row in rows):
-        table.add_column("alert", no_wrap=True, ratio=8)
+        table.add_column("alert", no_wrap=True, ratio=4)
     from rich.text import Text
 
     for row in rows:
