@@ -71,7 +71,7 @@ def _read_json(option: str, argument: str, kind: Any, expected: str) -> Any:
     import msgspec
 
     try:
-        return msgspec.json.decode(read_argument(argument), type=kind)
+        return msgspec.json.Decoder(kind).decode(read_argument(argument))
     except (msgspec.DecodeError, RecursionError) as error:
         raise typer.BadParameter(f"expected {expected}, or @FILE: {error}", param_hint=option) from None
 
