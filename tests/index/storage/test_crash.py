@@ -213,6 +213,8 @@ def test_only_the_storage_layer_modifies_files() -> None:
             continue
         if path.name in ("permissions.py", "transfer_files.py", "packing.py"):  # empty folders, spools, private copies
             continue
+        if path.name == "merge_process.py":  # an anonymous temporary file, for an index in memory
+            continue
         if path.parent == LIBRARY / "jit":  # compiled kernels are not part of an index directory
             continue
         for call in calls(path):
