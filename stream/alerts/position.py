@@ -67,8 +67,8 @@ def decode_position(text: str | bytes) -> Position | None:
         return None
 
 
-def find_position(settings: Settings, ends: clients.BrokerMetadata) -> Position | None:
-    """Return the last position in the log, or None if it has none.
+def find_position(settings: Settings, ends: clients.BrokerMetadata, waits: bool = False) -> Position | None:
+    """Return the last position in the log, or None. Unless it ``waits``, the log ends at an open transaction.
 
     Raises
     ------
@@ -76,7 +76,8 @@ def find_position(settings: Settings, ends: clients.BrokerMetadata) -> Position 
         The position is another job's, or the log cannot be read.
     """
     name, size, found = alert_topic_of(settings), FIRST_SEARCH, None
-    stop = ends.of(name)[0]
+    end_of = ends.of_all_records if waits else ends.of
+    stop = end_of(name)[0]
     while found is None and stop > (beginning := ends.beginnings(name)[0]):
         start = max(beginning, stop - size)
         try:
@@ -87,7 +88,7 @@ def find_position(settings: Settings, ends: clients.BrokerMetadata) -> Position 
                 raise TocsinError(
                     f"cannot read the alert log {name} ({error.args[0].str()}); that needs the permission Read on it"
                 ) from error
-            size, stop = FIRST_SEARCH, ends.of(name)[0]  # a running job has deleted records after a snapshot
+            size, stop = FIRST_SEARCH, end_of(name)[0]  # a running job has deleted records after a snapshot
             continue
         found, stop, size = decode_position(values[-1]) if values else None, start, 8 * size
     if found is not None and found.owner != settings.job.name:
@@ -96,6 +97,15 @@ def find_position(settings: Settings, ends: clients.BrokerMetadata) -> Position 
             "its own topics.alerts, or leave that empty"
         )
     return found
+
+
+def is_unused(settings: Settings, ends: clients.BrokerMetadata) -> bool:
+    """Return whether nothing was ever committed to the log. A kill in its first transaction leaves aborted records."""
+    name = alert_topic_of(settings)
+    if ends.beginnings(name)[0]:
+        return False
+    with closing(LogReader(settings, 0)) as reader:
+        return next(reader.read_to(ends.of(name)[0]), None) is None
 
 
 class AlertOutput:
@@ -136,6 +146,8 @@ class AlertOutput:
             if position is None or position.offset != committed[_LOG]:
                 raise self._lost(f"the offsets of the group {self.producer.name} were changed")
         elif (position := find_position(self._settings, ends)) is None:
+            if not committed and is_unused(self._settings, ends):
+                return None
             lost = f"the offsets of the group {self.producer.name} have expired or were deleted"
             raise self._lost(f"the topic {name} was deleted, or topics.alerts has changed" if committed else lost)
         if position.log != self.topic.id or position.offset > end or position.start < ends.beginnings(name)[0]:

@@ -59,6 +59,7 @@ class LogReplay:
         self.marker: Marker | None = None
         self.notes: list[str] = []
         self._listed: set[bytes] | None = None
+        self._skipped_at: int | None = None  # only from a start to its listing, so no snapshot stores it
         self._old_round = _OldRound(folder)
 
     def apply(self, message: Message) -> Iterator[Firings]:
@@ -79,7 +80,7 @@ class LogReplay:
             if changes.now is None:
                 yield from self._old_round.change(self.state, changes)
             else:
-                self._change(offset, changes, changes.now)
+                yield from self._change(offset, changes, changes.now)
         elif key == alert_log.START_KEY:
             self._start(alert_log.decode_start(value))
         elif key.startswith(alert_log.OLD_EVENTS_PREFIX):
@@ -99,14 +100,15 @@ class LogReplay:
             )
         known = self.progress.offsets
         starts = ((topic, *position) for topic, offsets in start.offsets.items() for position in offsets.items())
-        if any(offset > known.get(topic, {}).get(partition, offset) for topic, partition, offset in starts):
-            self.state.restart_deadlines(start.now)
+        has_gap = any(offset > known.get(topic, {}).get(partition, offset) for topic, partition, offset in starts)
+        if len(self.state) and (has_gap or self._skipped_at is not None):  # without policies, no offsets are logged
+            self._skipped_at = start.now
             self.notes.append("events were skipped, so the pending deadlines of silence policies start again")
         self.progress.offsets = start.offsets
         self.last_change, self.rounds = 0, 0
         self.run = start.run  # last, because it tells other threads that the attributes are this run's
 
-    def _change(self, offset: int, changes: ChangeList, now: int) -> None:
+    def _change(self, offset: int, changes: ChangeList, now: int) -> Iterator[Firings]:
         removed = changes.removed
         if self._listed is not None:
             self._listed.update(new.id for new in changes.changed)
@@ -114,6 +116,10 @@ class LogReplay:
                 removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
         self.state.set_rules(CURRENT_RULES)
         self.state.update(changes.changed, removed, since=offset)
+        if changes.completes and self._skipped_at is not None:
+            yield from self._release(-NEVER)  # they precede the gap, and can set deadlines too
+            self.state.restart_deadlines(self._skipped_at)
+            self._skipped_at = None
         self.state.start_deadlines(now)
         self.last_change = changes.number
 
@@ -138,11 +144,14 @@ class LogReplay:
         state.set_rules(marker.rules)
         reached = (self.progress.times.get(topic, {}).get(partition, NEVER) for topic, partition in marker.unread)
         watermark = max(min(reached, default=-NEVER) - 1, marker.clock, state.clock)
-        for batch, order in self.waiting.release(watermark):
-            yield from state.process(batch, order)
+        yield from self._release(watermark)
         yield from state.advance(marker.clock)
         self.progress.offsets |= marker.offsets
         self.rounds += 1
+
+    def _release(self, watermark: int) -> Iterator[Firings]:
+        for batch, order in self.waiting.release(watermark):
+            yield from self.state.process(batch, order)
 
 
 class _OldRound:

@@ -10,6 +10,7 @@ from pathlib import Path
 import msgspec
 
 from tocsin.index.alerts.state import AlertState, check_format
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts.replay import LogReplay, Progress
 from tocsin.stream.alerts.spool import Place, Spool
 from tocsin.stream.alerts.waiting import Waiting
@@ -48,7 +49,7 @@ def restore(replay: LogReplay, messages: Iterator[Message], token: str, folder: 
     Raises
     ------
     TocsinError
-        A later release wrote the snapshot.
+        A later release wrote the snapshot, or the messages end before it does.
     """
     key, others, places = SNAPSHOT_PREFIX + token.encode(), Spool(folder), list[Place]()
     arrays: dict[str, bytearray] = defaultdict(bytearray)
@@ -60,6 +61,9 @@ def restore(replay: LogReplay, messages: Iterator[Message], token: str, folder: 
             _read_piece(replay, name, data, arrays)
         elif not message.key.startswith(SNAPSHOT_PREFIX):
             places.append(others.add(_encode(message)))
+    else:
+        others.close()
+        raise TocsinError("an open transaction in the alert log hides its latest snapshot; try again")
     replay.state = AlertState.from_arrays(arrays)
     return _read_again(others, places)
 

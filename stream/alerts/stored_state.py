@@ -11,7 +11,7 @@ from confluent_kafka import Consumer, KafkaException
 from tocsin.index.alerts.state import AlertState
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts.log_reader import LogReader
-from tocsin.stream.alerts.position import Position, decode_position, find_position
+from tocsin.stream.alerts.position import Position, decode_position, find_position, is_unused
 from tocsin.stream.alerts.replay import LogReplay
 from tocsin.stream.alerts.snapshots import restore
 from tocsin.stream.config.query_names import ALERTS, alert_topic_of, group_of
@@ -29,16 +29,26 @@ def read_state(settings: Settings) -> AlertState:
     """
     name = alert_topic_of(settings)
     with clients.BrokerMetadata(settings, {name: "Read"}) as ends:
-        while ends.partitions(name) and ends.of(name)[0]:
-            position = find_position(settings, ends) or _committed_position(settings)
-            if position.start < ends.beginnings(name)[0] and position == (find_position(settings, ends) or position):
-                raise TocsinError(f"the alert log {name} has lost records; starting the job tells what to do")
+        while ends.partitions(name) and ends.of(name)[0] and (position := _usable_position(settings, ends)):
             try:
                 return _replay(settings, position, ends.of(name)[0])
             except KafkaException as error:
                 if position.start >= ends.beginnings(name)[0]:  # otherwise a newer snapshot has replaced these records
                     raise TocsinError(f"cannot read the alert log {name}: {error.args[0].str()}; try again") from error
     return AlertState()
+
+
+def _usable_position(settings: Settings, ends: clients.BrokerMetadata) -> Position | None:
+    """Return a position whose records were in the log at the start of the call, or None if the log is unused."""
+    name = alert_topic_of(settings)
+    beginning, position = ends.beginnings(name)[0], find_position(settings, ends)
+    if position is None or position.start < beginning:  # an open transaction can hide the latest snapshot
+        position = find_position(settings, ends, waits=True)
+    if position is None and not is_unused(settings, ends):
+        position = _committed_position(settings)
+    if position is not None and position.start < beginning:
+        raise TocsinError(f"the alert log {name} has lost records; starting the job tells what to do")
+    return position
 
 
 def _replay(settings: Settings, position: Position, end: int) -> AlertState:

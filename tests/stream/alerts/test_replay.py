@@ -184,6 +184,27 @@ def test_deadlines_start_again_after_a_skipped_backlog_and_a_clock_that_is_ahead
     assert log.statuses()[2:] == [("s", "resolved", 3)]
 
 
+def test_a_skipped_backlog_silences_no_key_whose_only_match_was_waiting(tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"s": QUIET})
+    log.publish(0, {"x": 1, "k": "a"}, MINUTE)
+    log.publish(1, {}, 0)
+    log.batch([1, 0])
+    log.committed[1] = 1
+    log.restart(60 * MINUTE)
+    log.publish(0, {"x": 1, "k": "a"}, 60 * MINUTE + 30 * SECOND)
+    log.batch(clock=61 * MINUTE)
+    assert log.statuses() == []
+
+
+def test_events_that_were_matched_while_the_job_had_no_policy_do_not_count_as_skipped(tmp_path):
+    log = LocalLog(tmp_path)
+    log.batch()
+    log.committed[0] = 5  # such a job writes no markers
+    log.restart()
+    assert log.replay.notes == []
+
+
 def test_a_replayed_dead_letter_has_its_original_time(tmp_path):
     log = LocalLog(tmp_path)
     log.subscribe({"s": {"filter": "x = 1", "alert": RUN}})

@@ -19,6 +19,7 @@ from tocsin.index.reference.alert_oracle import AlertOracle
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts import delays, feed, position, snapshots, spool, stage, waiting
+from tocsin.stream.alerts.log_reader import LogReader
 from tocsin.stream.commands.admin.alerts_reset import alerts_reset
 from tocsin.stream.commit import failpoints, output, task_output
 from tocsin.stream.config.query_names import alert_topic_of
@@ -392,6 +393,54 @@ def test_a_client_lists_what_is_firing_while_the_job_is_stopped(job_with, monkey
         job.close()
         assert [(one.id, one.key, one.incident) for one in client.firing()] == sent[2:]
         assert [one.id for one in client.firing(labels={"of": "b"})] == ["b"]
+
+
+def test_a_kill_in_the_first_transaction_of_the_log_loses_no_state(job_with, monkeypatch):
+    job = job_with()
+    job.subscribe({"s": COOLDOWN})
+    job.publish(0, {"x": 1})
+    job.start()
+
+    def kill(self, *_):
+        self._producer.flush(30)
+        raise Killed
+
+    with monkeypatch.context() as patched:
+        patched.setattr(output.TransactionalOutput, "_add_offsets", kill)
+        batch_until_killed(job)
+    job.start()
+    with Client(settings=job.settings) as client:
+        assert client.firing() == []
+    job.run.batch()
+    assert len(job.alerts()) == 1
+
+
+def test_a_client_waits_for_a_transaction_that_hides_the_latest_snapshot(job_with, monkeypatch, broker):
+    job = job_with()
+    job.subscribe({"s": {"filter": "x = 1", "alert": {"on_change": True, "until": "x = 0"}}})
+    job.publish(0, {"x": 1})
+    task = Producer(quiet(broker.bootstrap_servers) | {"transactional.id": job.settings.job.name})
+    task.init_transactions(30)
+    write_snapshot, read_to = stage.AlertStage._write_snapshot, LogReader.read_to
+
+    def open_and_write(self, start):
+        task.begin_transaction()
+        task.produce(alert_topic_of(job.settings), b"\0", b"other")
+        task.flush(30)
+        write_snapshot(self, start)
+
+    def end_and_read(self, end):
+        if end > job.run.ends.of(alert_topic_of(job.settings))[0]:
+            task.abort_transaction(30)
+        return read_to(self, end)
+
+    monkeypatch.setattr(stage, "MIN_SNAPSHOT_BYTES", 0)
+    monkeypatch.setattr(stage.AlertStage, "_write_snapshot", open_and_write)
+    job.start().batch()
+    wait_for(lambda: job.run.ends.beginnings(alert_topic_of(job.settings))[0], 30, "no snapshot was written")
+    monkeypatch.setattr(LogReader, "read_to", end_and_read)
+    with Client(settings=job.settings) as client:
+        assert [one.id for one in client.firing()] == ["s"]
 
 
 def test_a_restart_waits_for_no_stage_unless_its_lag_is_limited_and_the_delay_is_reported(job_with, monkeypatch):

@@ -80,7 +80,9 @@ class LocalLog:
         old, self.replay = self.replay, LogReplay(None)
         assert not list(restore(self.replay, pieces, "token", None))
         old.close()
-        self.write(START_KEY, Start("run", time.time_ns() // 1000 if now is None else now, 0, self.offsets()))
+        now, state = time.time_ns() // 1000 if now is None else now, self.replay.state
+        self.write(START_KEY, Start("run", now, 0, self.offsets()))
+        self.write(CHANGES_KEY, ChangeList(1, list(map(state.get, state.ids())), [], now, completes=True))
 
     def offsets(self):
         return {TOPIC: dict(enumerate(self.committed))}
