@@ -114,6 +114,10 @@ class BenchJob:
         """The driver's process id, which is also the job's session id."""
         return self._process.pid
 
+    def check(self) -> None:
+        """Raise TocsinError if the job has exited."""
+        self._process.check()
+
     def lag(self) -> int:
         """Return the number of events that the job has not committed yet."""
         topic = self.settings.topics.events
@@ -125,7 +129,7 @@ class BenchJob:
     def await_lag(self, lag: int) -> None:
         """Wait until the lag is at most this many events."""
         while self.lag() > lag:
-            self._process.check()
+            self.check()
             time.sleep(0.1)
 
     def metrics(self, since: float, until: float) -> list[MetricsRecord]:

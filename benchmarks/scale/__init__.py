@@ -1,0 +1,1 @@
+"""Benchmark of the job with as many keyword subscriptions as it loads in a given time."""
