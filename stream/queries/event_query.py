@@ -121,13 +121,13 @@ class EventBatches(QueryBatches):
     def _match_and_commit(self, passes: MatchPasses) -> tuple[Rows, CommitResult]:
         """Return rows that include the micro-batch's summary, and the result of its commit."""
         tasks, end = self.tasks, passes.end
+        marker: Callable[[], Rows] = list if self.alerts is None else partial(self.alerts.marker_rows, end)
         limit = None if tasks is None else tasks.driver_limit(end)
         if tasks is None or limit is not None:
             results = passes.last(limit)
             if tasks is None or tasks.is_within_limit(results, end):
-                marker = [] if self.alerts is None else self.alerts.marker_rows(end)
-                return results, self.output.commit([*results, *marker], end)
-        results, committed = tasks.commit(passes, end)
+                return results, self.output.commit([*results, *marker()], end)
+        results, committed = tasks.commit(passes, end, marker)
         if self.alerts is not None:
             self.alerts.end_round()
         return results, committed

@@ -92,8 +92,11 @@ class TaskCommits:
         self._event_bytes = sum(batch.nbytes for batch in results) / self._events(end)
         return True
 
-    def commit(self, passes: MatchPasses, end: Offsets) -> tuple[Rows, CommitResult]:
+    def commit(self, passes: MatchPasses, end: Offsets, marker: Callable[[], Rows] = list) -> tuple[Rows, CommitResult]:
         """Let the tasks match and commit a micro-batch; return their summaries, and the result of their commits.
+
+        If the driver must commit the last offsets, it commits the rows of ``marker`` with them. Otherwise a crash could
+        leave offsets that the alert log lacks, and the alert stage would take them for a skipped backlog.
 
         Raises
         ------
@@ -104,7 +107,7 @@ class TaskCommits:
         with self._output.delegated():
             for results in passes.each(self._committing(progress, end)):
                 self._settle(progress, results)
-        return self._complete(progress, end)
+        return self._complete(progress, end, marker)
 
     def run(self, match: Match, end: Offsets) -> tuple[Rows, CommitResult]:
         """Choose who commits, and match through a callback. Earlier releases offered this; the job does not use it."""
@@ -113,7 +116,7 @@ class TaskCommits:
         progress = _Progress(self._events(end))
         with self._output.delegated():
             match(self._committing(progress, end), partial(self._settle, progress))
-        return self._complete(progress, end)
+        return self._complete(progress, end, list)
 
     def _events(self, end: Offsets) -> int:
         return max(1, distance(self._output.committed, end))
@@ -126,12 +129,12 @@ class TaskCommits:
         )
         return partial(commit_partition, plan)
 
-    def _complete(self, progress: _Progress, end: Offsets) -> tuple[Rows, CommitResult]:
+    def _complete(self, progress: _Progress, end: Offsets, marker: Callable[[], Rows]) -> tuple[Rows, CommitResult]:
         if self._output.covers(end):
             failpoints.reach("events.committed")
             self._output.keep_alive()  # under load the supervisor may never find the producer free
         else:  # the tasks have succeeded, so they left only transaction markers and aborted records
-            self._output.commit([], end)
+            self._output.commit(marker(), end)
         self._event_bytes = sum(outcome.size for outcome in progress.outcomes) / progress.events
         letters = sum((Counter(outcome.letters) for outcome in progress.outcomes), Counter[tuple[str, str]]())
         seconds = max((outcome.seconds for outcome in progress.outcomes), default=0.0)

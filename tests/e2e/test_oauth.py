@@ -106,10 +106,12 @@ def test_a_job_logs_in_with_a_token_callback_and_abandons_its_batch_if_stopped_w
     plain = broker.bootstrap_servers
     job = JobUnderTest(secured, Topics(), tmp_path, **callback)
     ensure_topics(job.settings)
-    set_topic_config(plain, job.topics.subscriptions, "message.timestamp.after.max.ms", str(2**63 - 1))
+    for topic in (job.topics.subscriptions, job.topics.events):
+        set_topic_config(plain, topic, "message.timestamp.after.max.ms", str(2**63 - 1))
     with started(job, plain) as client:
-        # Spark cannot represent this timestamp, so a Python worker reads the record with a client of its own.
+        # Spark cannot represent this timestamp, so a Python worker reads the event with a client of its own.
         client.producer.produce(job.topics.subscriptions, json.dumps({"filter": "a = 1"}), "s", timestamp=2**62)
+        client.producer.produce(job.topics.events, json.dumps({"a": 2}), timestamp=2**62)
         assert client.producer.flush(PATIENCE) == 0
         command = [TOCSIN, "--config", str(tmp_path / "tocsin.toml"), "publish", "-"]
         subprocess.run(command, input=b'{"a": 1}', check=True, timeout=PATIENCE)

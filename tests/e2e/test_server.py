@@ -85,7 +85,7 @@ def test_pages_and_labels_select_subscriptions_with_any_id(api, live):
     assert page("limit=2&after=o") == (ids[:2], ids[1])
     assert page(f"limit=2&after={quote(ids[1])}") == (ids[2:], None)
     assert page("label=odd%3D1") == (ids[1::2], None)
-    assert page(f"prefix={ids[1]}") == ([ids[1]], None)
+    assert page(f"prefix={quote(ids[1])}") == ([ids[1]], None)
     CountStore(Path(live[0].settings.job.checkpoint_dir)).add([(b"p", 7, 1000)])
     assert [one["activity"] for one in api("GET", "/api/subscriptions?limit=2&after=o").body["subscriptions"]] == [
         {"matches": 7, "last_match": "1970-01-01T00:00:01Z"},

@@ -135,6 +135,15 @@ def test_a_late_worker_does_not_rewind_an_offset_that_the_driver_has_advanced(jo
     job.assert_delivered_once()
 
 
+def test_offsets_that_only_the_driver_commits_reach_the_alert_log_in_the_same_transaction(job, monkeypatch):
+    """The micro-batch ends with a transaction marker, which no task reads."""
+    run, commits = job.start("tasks"), []
+    run.end = {slot: offset + 1 for slot, offset in END.items()}
+    monkeypatch.setattr(run.output, "commit", lambda *arguments: commits.append(arguments))
+    run.batch(alerts=SimpleNamespace(marker_rows=lambda end: [("marker", end)], end_round=lambda: None))
+    assert commits == [([("marker", run.end)], run.end)]
+
+
 def test_speculative_copies_do_not_fence_a_slow_task_forever(job, monkeypatch):
     """Every pass starts a copy while the task has its transaction open, and Spark keeps the task's result."""
     context, passes = SimpleNamespace(attemptNumber=lambda: 0), []

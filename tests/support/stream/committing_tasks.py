@@ -2,6 +2,7 @@
 
 import pickle
 import sys
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 from types import SimpleNamespace
@@ -105,7 +106,7 @@ class Run:
         self.candidates = shard_candidates_by_topic
         self.end = END
 
-    def batch(self, slots=END):
+    def batch(self, slots=END, alerts=None):
         run = self
 
         class Passes(MatchPasses):
@@ -115,7 +116,7 @@ class Run:
         query = EventBatches(
             None, None, self.output, IndexProgress(0, {}), None, self.log.append, None, None, 0.0, self.commits
         )
-        return query._match_and_commit(Passes(query, None, 0, self.end, None))
+        return replace(query, alerts=alerts)._match_and_commit(Passes(query, None, 0, self.end, None))
 
     def batch_through_callback(self):
         def match(finish, observe):
