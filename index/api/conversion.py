@@ -15,6 +15,7 @@ import msgspec
 
 from tocsin.index.api.python_values import ENCODING_ERRORS, locate_failure, normalise, to_json_value
 from tocsin.index.api.results import Explanation, PredicateResult, Subscription
+from tocsin.index.api.tables import Table, is_table, iterate_subscriptions
 from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.explain import explanation
 from tocsin.index.jit.locks import delay_fork
@@ -37,6 +38,8 @@ EventInput = Mapping[str, Any] | JsonText
 SubscriptionInput = Subscription | tuple[str, str | Mapping[str, Any]]
 """A subscription, or an id with either a filter or the fields of a JSON subscription record."""
 
+SubscriptionInputs = Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]] | Table
+
 _VALIDATED_AT_ONCE = 1000
 """The garbage collector runs once for this many subscriptions. Otherwise it would rescan the earlier ones often."""
 
@@ -55,20 +58,24 @@ def to_subscription_record(given: SubscriptionInput, limits: Limits) -> records.
 
 
 def validate_all(
-    subscriptions: Iterable[SubscriptionInput], validate: Callable[[SubscriptionInput], records.Subscription]
+    subscriptions: SubscriptionInputs, validate: Callable[[SubscriptionInput], records.Subscription]
 ) -> list[records.Subscription]:
     """Validate each subscription. The message of an error names its id."""
-    valid, remaining = [], iter(subscriptions)
+
+    def validate_named(given: SubscriptionInput) -> records.Subscription:
+        try:
+            return validate(given)
+        except ValidationError as error:
+            id_ = given.id if isinstance(given, Subscription) else given[0]
+            raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
+
+    remaining = iter(iterate_subscriptions(subscriptions))
+    if not isinstance(subscriptions, dict | list | tuple) and not is_table(subscriptions):
+        return list(map(validate_named, remaining))  # no reading ahead: a generator can reuse one object for its items
+    valid: list[records.Subscription] = []
     while some := list(islice(remaining, _VALIDATED_AT_ONCE)):
         with delay_fork(), no_garbage_collection():
-            for given in some:
-                try:
-                    valid.append(validate(given))
-                except ValidationError as error:
-                    id_ = given.id if isinstance(given, Subscription) else given[0]
-                    raise ValidationError(
-                        error.code, f"subscription {id_!r:.80}: {error.message}", error.path
-                    ) from None
+            valid += map(validate_named, some)
     return valid
 
 

@@ -15,7 +15,7 @@ from tocsin.index.api import conversion
 from tocsin.index.api.alerting import MatcherAlerts, find_incidents
 from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
-from tocsin.index.api.conversion import EventInput, SubscriptionInput
+from tocsin.index.api.conversion import EventInput, SubscriptionInput, SubscriptionInputs
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.listing import Selection
 from tocsin.index.api.memory_index import MemoryIndex, Rejection
@@ -24,7 +24,7 @@ from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Alert, Explanation, Incident, Match, Subscription
 from tocsin.index.api.search import match_event
-from tocsin.index.api.tables import Table, iterate_subscriptions
+from tocsin.index.api.tables import Table
 from tocsin.index.decoding.projection import EVERYTHING, projection_of
 from tocsin.index.engines import engine_named
 from tocsin.index.explain.explanation import explain
@@ -189,9 +189,7 @@ class Matcher:
             self._index.put([record])
             self._alerts.note_replaced([record])
 
-    def add_many(
-        self, subscriptions: Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]] | Table
-    ) -> None:
+    def add_many(self, subscriptions: SubscriptionInputs) -> None:
         """Add or replace many subscriptions: all of them, or none if one is invalid. For an id, the last wins.
 
         Parameters
@@ -206,7 +204,7 @@ class Matcher:
             A subscription is invalid; the message names its id.
         """
         self._check_writable()
-        valid = conversion.validate_all(iterate_subscriptions(subscriptions), self._validate)
+        valid = conversion.validate_all(subscriptions, self._validate)
         with delay_fork(), self._lock:
             self._index.put(valid)
             self._alerts.note_replaced(valid)

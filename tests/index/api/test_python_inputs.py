@@ -3,6 +3,7 @@
 import copy
 import dataclasses
 import enum
+import gc
 import ipaddress
 import json
 import pickle
@@ -219,6 +220,20 @@ def test_tables_of_unusual_shapes():
     for table in (FLIGHTS, ARROW):
         with pytest.raises(ValidationError, match="match_many"):
             matcher.match(table)
+
+
+def test_a_generator_of_subscriptions_can_reuse_an_object_and_stops_at_the_invalid_one():
+    def generate(filters):
+        for number, body["filter"] in enumerate(filters):
+            assert gc.isenabled()
+            yield f"s{number}", body
+
+    matcher, body = Matcher(), {}
+    matcher.add_many(generate(["a = 0", "a = 1"]))
+    assert [found.filter for found in matcher.subscriptions()] == ["a = 0", "a = 1"]
+    with pytest.raises(ValidationError, match="s1"):
+        matcher.add_many(generate(["a = 0", "a =", "a = 2"]))
+    assert body == {"filter": "a ="}
 
 
 def test_empty_cells_in_a_table_of_subscriptions_are_omitted_fields():
