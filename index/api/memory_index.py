@@ -138,8 +138,9 @@ class MemoryIndex:
         """
         if not self._tail or not self._snapshot.segments:
             return self.snapshot()
-        size = len(self._tail) if self._with_tail else sum(new is not None for new in self._tail.values())
-        if not self._direct.is_cheaper(size, texts):
+        if self._with_tail is None:
+            self._direct.measure([new for new in self._tail.values() if new is not None])
+        if not self._direct.is_cheaper(texts):
             return self.snapshot()
         if self._with_tail is None or self._merges.has_finished():
             return self._put_tail_into_effect()

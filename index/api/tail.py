@@ -6,6 +6,7 @@ evaluation would have cost as much as a build, so the total is at most about twi
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Sequence
 from time import thread_time
 
@@ -18,6 +19,9 @@ from tocsin.index.search.reader import LiveSegment
 from tocsin.index.segments.deletions import NO_DELETIONS
 from tocsin.index.segments.manifest import SegmentEntry
 from tocsin.index.segments.segment import Segment, split_by_policy
+from tocsin.schemas.codecs.json_codec import encode_expression
+from tocsin.schemas.expression import Compare
+from tocsin.schemas.predicates import iterate_leaves
 from tocsin.schemas.records import Subscription
 
 BUILD_SECONDS = 0.02
@@ -29,20 +33,33 @@ MAX_SUBSCRIPTIONS = 100
 _SECONDS_PER_EVALUATION, _SECONDS_PER_BYTE = 15e-6, 50e-9
 """The assumed time to evaluate one subscription for one event. It only predicts the next call; past calls are timed."""
 
+_USUAL_BYTES = 200
+"""An expression with a longer JSON text counts as several subscriptions."""
+
 
 class DirectEvaluation:
     """The segments of one tail as it grows, and the CPU time that they have cost."""
 
     def __init__(self) -> None:
         self.seconds = 0.0
+        self._size = 0.0  # in usual subscriptions
+        self._sizes: dict[int, tuple[Subscription, float]] = {}  # by identity
 
-    def is_cheaper(self, subscriptions: int, texts: Sequence[bytes]) -> bool:
-        """Return whether a tail of this size should be evaluated directly for these events too."""
-        if not subscriptions:
-            return True
+    def measure(self, subscriptions: Collection[Subscription]) -> None:
+        """Take note of the tail's subscriptions after a change."""
+        if len(subscriptions) > MAX_SUBSCRIPTIONS:
+            self._size = math.inf
+        else:
+            self._sizes = {id(one): self._sizes.get(id(one)) or (one, _size_of(one)) for one in subscriptions}
+            self._size = sum(size for _, size in self._sizes.values())
+
+    def is_cheaper(self, texts: Sequence[bytes]) -> bool:
+        """Return whether the measured tail should be evaluated directly for these events too."""
+        if self._size in (0, math.inf):
+            return self._size == 0
         per_subscription = len(texts) * _SECONDS_PER_EVALUATION + sum(map(len, texts)) * _SECONDS_PER_BYTE
-        expected = (subscriptions + 1) * per_subscription  # decoding the events counts as one more
-        return subscriptions <= MAX_SUBSCRIPTIONS and self.seconds + expected < BUILD_SECONDS
+        expected = (self._size + 1) * per_subscription  # decoding the events counts as one more
+        return self.seconds + expected < BUILD_SECONDS
 
     def segments(self, engine: Engine, subscriptions: Collection[Subscription]) -> list[LiveSegment]:
         """Return segments that have stored fields but no index. They must not be saved or merged."""
@@ -51,6 +68,13 @@ class DirectEvaluation:
             segment = Segment.without_index(engine, group)
             segments.append(LiveSegment(SegmentEntry(segment.info), segment, _TimedMatcher(group, self), NO_DELETIONS))
         return segments
+
+
+def _size_of(subscription: Subscription) -> float:
+    """Return the cost of a subscription relative to a usual one. A comparison of fields tries all pairs of values."""
+    if Compare in map(type, iterate_leaves(subscription.expression)):
+        return math.inf
+    return max(1.0, len(encode_expression(subscription.expression)) / _USUAL_BYTES)
 
 
 class _TimedMatcher(DirectMatcher):

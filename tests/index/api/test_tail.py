@@ -49,6 +49,21 @@ def test_an_expensive_call_indexes_the_tail_first(matcher, builds, events):
     assert builds == [1]
 
 
+@pytest.mark.parametrize(
+    ("text", "events"),
+    [
+        (f"b in {tuple(range(5_000))}", [{"b": 1}] * 100),
+        (f"b = 1 or text has any {tuple(f'a {n}' for n in range(500))}", [{"b": 1, "text": "a " * 20_000}]),
+        ("b = 1 or any c where (x = field(y))", [{"b": 1}]),
+    ],
+    ids=["long list", "many phrases", "every pair of values"],
+)
+def test_an_expensive_subscription_is_indexed_first(matcher, builds, text, events):
+    matcher.add("new", text)
+    assert ids(matcher.match_many(events)[-1]) == ["new"]
+    assert builds == [1]
+
+
 def test_events_in_a_row_index_the_tail_once(matcher, builds, monkeypatch):
     clock = iter(range(1_000))
     monkeypatch.setattr(tail, "thread_time", lambda: next(clock) * tail.BUILD_SECONDS / 10)
