@@ -1,7 +1,8 @@
 """Runs one merge of segments in memory in a child process, which ends with the merge.
 
 A thread would not do. A merge is mostly Python code, so a match would wait for the interpreter's lock after each of its
-kernels. The request and the result are unnamed temporary files, so no thread serves a pipe and a crash leaves nothing.
+kernels. The child's standard input is an unnamed temporary file with the request, to which it appends the result. So no
+thread serves a pipe, a crash leaves nothing, and a module that prints cannot damage the result.
 """
 
 from __future__ import annotations
@@ -48,25 +49,26 @@ class MergeProcess:
         self.inputs = {live.segment.info.name: live for live in inputs}
         self._owner = os.getpid()
         command = [find_interpreter(), "-P", "-m", __name__, str(self._owner), _RELEASE, analyser()]
-        self._result = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115
+        self._file = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115
         try:
-            with tempfile.TemporaryFile() as request:
+            with open(self._file.fileno(), "wb", closefd=False) as request:
                 contents = [(live.segment.content(with_index=False), live.dead) for live in inputs]
                 pickle.dump((engine, contents), request, pickle.HIGHEST_PROTOCOL)
-                request.seek(0)
-                self._child = subprocess.Popen(
-                    command,
-                    stdin=request,
-                    stdout=self._result,
-                    stderr=subprocess.DEVNULL,  # a failed merge is repeated in the parent, which raises its error
-                    env=child_environment(),
-                    cwd="/",
-                    process_group=0,  # a program may survive a Ctrl-C
-                )
+            self._result_start = self._file.tell()
+            self._file.seek(0)
+            self._child = subprocess.Popen(
+                command,
+                stdin=self._file,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,  # a failed merge is repeated in the parent, which raises its error
+                env=child_environment(),
+                cwd="/",
+                process_group=0,  # a program may survive a Ctrl-C
+            )
         except BaseException:
-            self._result.close()
+            self._file.close()
             raise
-        weakref.finalize(self, _end, self._owner, self._child, self._result)
+        weakref.finalize(self, _end, self._owner, self._child, self._file)
 
     @property
     def is_inherited(self) -> bool:
@@ -83,17 +85,17 @@ class MergeProcess:
 
     def result(self) -> tuple[list[Segment], list[str]] | None:
         """Return the ended child's segments and warnings, or None if it has failed."""
-        self._result.seek(0)
+        self._file.seek(self._result_start)
         try:  # the exit code is no proof: it is always 0 in a program that ignores SIGCHLD
-            with open(self._result.fileno(), "rb", closefd=False) as file:
+            with open(self._file.fileno(), "rb", closefd=False) as file:
                 contents, warnings = pickle.load(file)
         except (EOFError, pickle.UnpicklingError):
             return None
         return [Segment.of_content(*content) for content in contents], warnings
 
 
-def _end(owner: int, child: subprocess.Popen[bytes], result: IO[bytes]) -> None:
-    result.close()
+def _end(owner: int, child: subprocess.Popen[bytes], file: IO[bytes]) -> None:
+    file.close()
     if owner == os.getpid():
         child.kill()
         child.wait()
@@ -110,8 +112,8 @@ def _main(parent: str, release: str, analyser_name: str) -> None:
     inputs = [(Segment.of_content(*content), deleted) for content, deleted in contents]
     warnings: list[str] = []
     merged = merge_segments(engine, inputs, warnings.append)
-    pickle.dump(([segment.content() for segment in merged], warnings), sys.stdout.buffer, pickle.HIGHEST_PROTOCOL)
-    sys.stdout.buffer.flush()
+    with os.fdopen(sys.stdin.fileno(), "ab") as result:
+        pickle.dump(([segment.content() for segment in merged], warnings), result, pickle.HIGHEST_PROTOCOL)
     os._exit(0)  # freeing the build's objects one by one would only delay the result
 
 

@@ -79,6 +79,14 @@ def test_a_killed_merge_is_repeated_in_the_calling_thread(caplog):
     assert "cannot merge in the background" in caplog.text
 
 
+def test_a_module_that_prints_at_startup_does_not_disturb_a_merge(monkeypatch, tmp_path):
+    (tmp_path / "sitecustomize.py").write_text("print('Instrumented', flush=True)")
+    monkeypatch.syspath_prepend(tmp_path)
+    matcher = add_segments()
+    matcher._index.await_merges()
+    assert (ids(matcher), len(matcher._snapshot().segments), matcher._index._merges._can_spawn) == (IDS, 1, True)
+
+
 def test_without_an_interpreter_merges_run_in_the_calling_thread(monkeypatch, caplog):
     monkeypatch.setattr(merge_process, "find_interpreter", lambda: "/no/such/python")
     matcher = add_segments()
