@@ -85,7 +85,7 @@ def scan_connectives(shape: str) -> list[Step] | None:
             elif not has_operand:
                 return None
             scan.end_operand(word)
-            start, has_operand = -1, token == ")"
+            start, has_operand, is_in_between = -1, token == ")", False  # "&&" may have ended a "between"
             if not scan.levels:
                 return None
         elif has_operand:

@@ -110,6 +110,8 @@ def test_plain_predicates_and_connectives_take_the_fast_path(text: str) -> None:
         "a = 'x' b = 1",
         "(a = 'x'",
         "a = 1 -- or b = 1",
+        "(a between 1 && 5) and",
+        "a between 1 && 5 or and b = 1",
     ],
 )
 def test_other_texts_fall_back_to_the_parser(text: str) -> None:
