@@ -26,11 +26,17 @@ class RecentRecords:
     """A consumer that stays connected between consecutive reads, until `close`. Use it from one thread.
 
     It reports no errors. Without a result the caller leaves the records to Spark, which retries or reports them.
+
+    Attributes
+    ----------
+    batch_records
+        The maximum number of offsets in one of Spark's micro-batches.
     """
 
     def __init__(self, settings: Settings, ends: clients.BrokerMetadata) -> None:
         self._topic, self._ends = settings.topics.subscriptions, ends
-        self._max_records = min(MAX_DRIVER_RECORDS, settings.job.max_subscriptions_per_batch)
+        self.batch_records = settings.job.max_subscriptions_per_batch
+        self._max_records = min(MAX_DRIVER_RECORDS, self.batch_records)
         prefetch = {"queued.max.messages.kbytes": 4 * MAX_BYTES // 1024}
         self._configuration = clients.reader(settings) | prefetch | {"auto.offset.reset": "error"}
         self._reader: PartitionReader | None = None

@@ -17,7 +17,7 @@ from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.checkpoint import batch_end_offsets
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.commit.progress import Stopping
-from tocsin.stream.common.offsets import Offsets, at_least, covers
+from tocsin.stream.common.offsets import Offsets, at_least, covers, distance
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.indexing_watch import IndexingWatch
 from tocsin.stream.queries.recent_records import RecentRecords
@@ -67,23 +67,26 @@ class SubscriptionBatches(QueryBatches):
         """Index one micro-batch; safe to run again."""
         end = batch_end_offsets(self.checkpoint, batch, self.task.topic)
         with nullcontext() if self.recent is None else closing(self.recent):
-            if self._is_done(end):  # by following, or by a run that stopped before Spark recorded the micro-batch
+            # Following may have done the work, or a run that stopped before Spark recorded the micro-batch.
+            if self.progress.version and self._is_done(end):
                 with (watch := self._watch(end)).running():
                     self._state.maintain(end, watch.advance)
             elif not self._index(end, partial(self._run_on_driver, end)):
                 self._index(end, partial(self._run_on_workers, frame, batch, end))
             if self.recent is not None:
                 with suppress(Stopping):
-                    self._follow(self.recent)
+                    self._follow(self.recent, end)
 
     def _is_done(self, end: Offsets) -> bool:
-        return bool(self.progress.version) and covers(self.progress.indexed, end) and self.output.covers(end)
+        return covers(self.progress.indexed, end) and self.output.covers(end)
 
-    def _follow(self, recent: RecentRecords) -> None:
+    def _follow(self, recent: RecentRecords, planned: Offsets) -> None:
         """Index new records when events wait for them, or else after a pause, until there are none or too many."""
         began = changed = monotonic()
         busy_until = 0.0
         while (now := monotonic()) < min(began + FOLLOW_SECONDS, changed + QUIET_SECONDS):
+            if distance(planned, self.progress.indexed) >= recent.batch_records:
+                return  # Spark would fall ever further behind, and an import would wait for it to catch up
             if self.progress.await_demand(BUSY_POLL_SECONDS if now < busy_until else POLL_SECONDS):
                 busy_until = monotonic() + BUSY_SECONDS
             # After a crash, only the committed offsets tell that a step's dead letters are missing.

@@ -86,7 +86,8 @@ class WaitLimit:
             return latest() if self._in_use is None else self._pins[self._in_use]
 
     def _keep_complete_version(self) -> None:
-        if (known := self._progress.version) and covers(self._progress.indexed, self._barrier.offsets):
+        if covers(self._progress.indexed, self._barrier.offsets):
+            known = self._progress.version
             self._pins[known] = pin_latest(self._layout, OWNER, known, known)
             self._release_pins(keep=known)
 

@@ -2,6 +2,7 @@
 
 import json
 from concurrent.futures import ThreadPoolExecutor
+from itertools import count
 
 import pyarrow as pa
 import pytest
@@ -59,13 +60,13 @@ def job(broker, tmp_path, monkeypatch):
     job.stop()
 
 
-def follow_once(job):
+def follow_once(job, planned=None, clock=None):
     """Run a micro-batch without new records, which goes on to index the rest of the topic."""
-    end, progress = job.ends.of(job.source), job.prepared.progress
+    end, progress, output = job.ends.of(job.source), job.prepared.progress, job.prepared.subscriptions_output
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(subscription_query, "QUIET_SECONDS", 60)
-        patch.setattr(subscription_query, "monotonic", lambda: 1_000 * job.prepared.subscriptions_output.covers(end))
-        job.batch(end=progress.indexed)
+        patch.setattr(subscription_query, "monotonic", clock or (lambda: 1_000 * output.covers(end)))
+        job.batch(end=planned or progress.indexed)
 
 
 def test_waiting_events_get_their_changes_indexed_without_a_pause_or_a_spark_job(job, monkeypatch):
@@ -140,6 +141,26 @@ def test_too_much_is_left_to_spark_whose_micro_batch_overlaps_what_was_followed(
     assert latest(job.index).segments[-1].segment.count == 1
 
 
+def test_following_waits_for_a_checkpoint_that_is_a_whole_micro_batch_behind(job):
+    job.write("a", "v = 0")
+    job.start(max_subscriptions_per_batch=2)
+    job.batch()
+    planned = job.ends.of(job.source)
+    for number in range(1, 4):
+        job.write("a", f"v = {number}")
+        follow_once(job, planned, clock=iter([0, 0, 0, 1_000]).__next__)
+    assert job.filters() == {"a": "v = 2"}
+
+
+def test_following_an_empty_topic_takes_no_step(broker, tmp_path, monkeypatch):
+    job, steps = Following(broker.bootstrap_servers, tmp_path, partitions=1), []
+    job.start()
+    monkeypatch.setattr(failpoints, "reach", steps.append)
+    follow_once(job, {0: 0}, clock=count().__next__)
+    job.stop()
+    assert steps.count("subscriptions.published") <= 1
+
+
 def test_a_write_with_an_earlier_timestamp_still_wins_over_another_partition(job):
     job.write("a", "v = 0", timestamp=job.clock + 100)
     job.start()
@@ -190,3 +211,15 @@ def test_late_events_use_the_latest_version_without_a_part_of_a_replacement(job,
     assert pin() == 6
     assert "caught up" in job.log[-1]
     assert pinned_versions(job.index) == {1, 6}, "only those of micro-batches"
+
+
+def test_late_events_use_the_empty_index_during_a_first_replacement(job):
+    job.start(**{"subscriptions.max_wait_seconds": 0.01})
+    events = job.plans.events().batches
+    (events.checkpoint / "metadata").write_text('{"id":"query"}')
+    for id_ in "ab":
+        job.producer.produce(job.source, json.dumps({"filter": "v = 1"}), id_, 0, headers={"tocsin.atomic": b""})
+    assert job.producer.flush(30) == 0
+    job.step([1, 0])
+    job.prepared.progress.stop()  # a wait for the replacement would raise
+    assert events.wait_limit.choose_version(lambda: 1) == 0
