@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import pairwise
 
 import msgspec
@@ -19,7 +20,7 @@ SUPERSEDED_SECONDS = 300.0
 """Grace period of a superseded version. It protects readers without a pin and publishers that are building on it."""
 
 UNPUBLISHED_SECONDS = 3600.0
-"""Grace period of a segment that no manifest refers to.
+"""Grace period of a segment that is not known to have been published.
 
 It must exceed the time between writing and publishing a segment, which for a bulk load is a whole Spark job.
 """
@@ -44,7 +45,8 @@ def collect(
        is published in the meantime fails the age check in step 4.
     2. Keep the latest version, pinned versions and recently superseded versions, unless another collector has already
        removed them.
-    3. Remove the other manifests first, so that no manifest ever refers to a missing file.
+    3. Remove the other manifests first, so that no manifest ever refers to a missing file. Their segments have been
+       published, so they join the list with the shorter grace period.
     4. Remove the listed files that are still old and that no remaining manifest refers to.
 
     Parameters
@@ -55,7 +57,7 @@ def collect(
         Seconds to keep an unpinned version after it is superseded. This must exceed the time between reading a manifest
         and publishing its successor. Use 0 only if no other process uses the directory.
     unpublished
-        Seconds to keep a segment that no manifest refers to.
+        Seconds to keep a segment that no manifest refers to, and that may yet be published.
     """
     layout = IndexDirectory.of(directory)
     candidates = _old_files(layout, superseded, unpublished)
@@ -65,6 +67,7 @@ def collect(
     manifests = list(_manifests(layout, needed, kept))
     dropped = [version for version in present if version not in kept]
     for version in dropped:
+        candidates |= dict.fromkeys(_segment_files(layout, version), min(superseded, unpublished))
         files.remove(layout.manifest(version))
     referenced = {path for manifest in manifests for path in _referenced_files(layout, manifest)}
     unused = {path: limit for path, limit in candidates.items() if path not in referenced}
@@ -115,6 +118,12 @@ def _manifests(layout: IndexDirectory, needed: set[int], kept: set[int]) -> Iter
         except DamagedFile:
             if version in needed or version in versions(layout):
                 raise
+
+
+def _segment_files(layout: IndexDirectory, version: int) -> list[Location]:
+    with suppress(DamagedFile):  # its segments then keep the longer grace period
+        return [layout.segment(entry.segment.name) for entry in read_manifest(layout, version).segments]
+    return []
 
 
 def _recent(layout: IndexDirectory, present: list[int], superseded: float) -> set[int]:

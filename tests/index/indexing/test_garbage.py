@@ -11,6 +11,7 @@ from tests.support.index.small_index import age, history, segment
 from tests.support.local import local
 from tests.support.pinned import pinned_before
 from tocsin.index.indexing import garbage
+from tocsin.index.indexing.compaction import compact
 from tocsin.index.indexing.garbage import collect
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.search import reader
@@ -92,6 +93,20 @@ def test_garbage_collection_keeps_new_files_and_recently_superseded_versions(lay
 
 SHORT = ("dead/1.dead", "dead/1.tmp", "manifests/1.tmp", "statistics/1.tmp", "pins/owner-job/1.tmp")
 LONG = ("segments/1.seg", "segments/1.tmp", "segments/1.seg.touched", "statistics/1.seen")
+
+
+def test_a_replaced_segment_goes_with_its_last_version_and_an_unpublished_one_stays(layout: IndexDirectory) -> None:
+    writer, (replaced, unpublished) = IndexWriter(layout), (segment(layout, "a"), segment(layout, "b"))
+    writer.publish([replaced], [], {0: 1})
+    writer.publish([segment(layout, "a")], ["a"], {0: 2})
+    compact(layout, OracleEngine())
+    paths = [local(layout.segment(one.name)) for one in (replaced, unpublished)]
+    collect(layout)
+    assert [path.exists() for path in paths] == [True, True]
+    for path in _present(layout):
+        age(path, garbage.SUPERSEDED_SECONDS + 1)
+    collect(layout)
+    assert [path.exists() for path in paths] == [False, True]
 
 
 def test_each_kind_of_leftover_is_removed_and_counted_after_its_grace_period(layout: IndexDirectory) -> None:
