@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Callable
 from statistics import median
-from typing import Any, TypedDict
+from typing import TypedDict
 
 from benchmarks.workloads.saved_searches import KINDS, Body, SavedSearches
 from tocsin import Matcher
@@ -22,27 +22,36 @@ REPLACED_SHARE, REPLACED_AT_ONCE = 0.4, 200
 
 
 class Result(TypedDict):
-    """The measured time, and a digest of the matches afterwards, which must be the same for all contenders."""
+    """The measured time, and digests of the matches afterwards, with and without their scores."""
 
     seconds: float
-    digest: str
+    scored: str
+    unscored: str
 
 
-class Workload:
-    """A matcher, and a source of subscriptions of one kind."""
+class Inputs:
+    """The events, and a source of subscriptions of one kind. Every contender gets the same sequence."""
 
-    def __init__(self, kind: str, count: int) -> None:
+    def __init__(self, kind: str) -> None:
         self._source, self._draw = SavedSearches(), KINDS[kind]
         self.events = [json.dumps(self._source.event()).encode() for _ in range(EVENTS)]
-        self.matcher = Matcher()
-        self.load(self.draw(range(100)))
-        for event in self.events:  # this loads the kernels, as the load above does the parser
-            self.matcher.match(event)
-        self.matcher, self.count = Matcher(), count
+        self.warm_up = self.draw(range(100))
 
     def draw(self, numbers: range) -> dict[str, Body]:
         """Return new subscriptions by id."""
         return {f"{number:07}": self._draw(self._source) for number in numbers}
+
+
+class Workload(Inputs):
+    """A matcher with its inputs."""
+
+    def __init__(self, kind: str, count: int) -> None:
+        super().__init__(kind)
+        self.matcher = Matcher()
+        self.load(self.warm_up)
+        for event in self.events:  # this loads the kernels, as the load above does the parser
+            self.matcher.match(event)
+        self.matcher, self.count = Matcher(), count
 
     def load(self, subscriptions: dict[str, Body], event: int = 0) -> None:
         """Add subscriptions and match one event, which brings them into effect."""
@@ -108,8 +117,14 @@ def measure(name: str, kind: str, count: int) -> Result:
     """Run one measurement."""
     workload = Workload(kind, count)
     seconds = MEASUREMENTS[name](workload)
-    matches: Any = [[(match.id, match.score) for match in own] for own in workload.matcher.match_many(workload.events)]
-    return Result(seconds=seconds, digest=hashlib.sha256(json.dumps(matches).encode()).hexdigest())
+    scored = [[(int(match.id), match.score) for match in own] for own in workload.matcher.match_many(workload.events)]
+    unscored = [sorted(number for number, _ in own) for own in scored]
+    return Result(seconds=seconds, scored=digest(scored), unscored=digest(unscored))
+
+
+def digest(matches: object) -> str:
+    """Return a digest of the matches of all events."""
+    return hashlib.sha256(json.dumps(matches).encode()).hexdigest()
 
 
 if __name__ == "__main__":

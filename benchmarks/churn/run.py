@@ -1,9 +1,11 @@
-"""Measure loading and changing subscriptions in `tocsin.Matcher`, and single events, beside a release.
+"""Measure loading and changing subscriptions in `tocsin.Matcher`, and single events, beside a release and peers.
 
 Workload: the nine kinds of `benchmarks.workloads.saved_searches`, seed 1. Each measurement has a process of its own.
-The present code and the release take turns, their matches must agree, and the median of the rounds counts.
+The contenders take turns, their matches must agree, and the median of the rounds counts. event-ruler runs the nested
+patterns and Lucene Monitor the keywords, after a warm-up of their JVM.
 
-Command: ``python -m benchmarks.churn [load|update|slowest|event ...] [--kind TEXT] [--scale 1] [--rounds 3]``
+Command: ``python -m benchmarks.churn [load|update|slowest|event ...] [--kind TEXT] [--scale 1] [--rounds 3]
+[--no-peers]``
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from benchmarks.churn.peers import PEERS, measure_peer
 from benchmarks.support import command
 from benchmarks.support.releases import ROOT, check_out
 from benchmarks.support.results import RESULTS, read_rows, require_folder, write_json
@@ -47,13 +50,14 @@ CASES = {
 
 
 class Row(msgspec.Struct):
-    """The milliseconds of each round, for the present code and for the release."""
+    """The milliseconds of each round, for the present code, the release and the kind's peer if it has one."""
 
     case: str
     kind: str
     subscriptions: int
     present: Samples
     release: Samples
+    peer: Samples = []
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -65,14 +69,14 @@ def main(argv: Sequence[str] | None = None) -> None:
         for kind in (kind for kind in CASES[name].kinds if options.kind in kind):
             print(f"{name}: {kind}", file=sys.stderr, flush=True)
             count = max(1, round(CASES[name].subscriptions * options.scale))
-            fresh.append(measure(name, kind, count, options.rounds, release))
+            fresh.append(measure(name, kind, count, options.rounds, release, options.peers))
     write_json(file, list({(row.case, row.kind): row for row in (*read_rows(file, Row), *fresh)}.values()))
     print(format_rows(fresh, options.release))
 
 
-def measure(name: str, kind: str, count: int, rounds: int, release: Path | None) -> Row:
+def measure(name: str, kind: str, count: int, rounds: int, release: Path | None, peers: bool) -> Row:
     """Run a case on the present code and on a release's import folder, which is by default the present one."""
-    row, digests = Row(name, kind, count, [], []), set()
+    row, scored, unscored = Row(name, kind, count, [], []), set(), set()
     for _ in range(rounds):
         for samples, folder in ((row.present, None), (row.release, release)):
             # Compiling inline keeps the oracle from answering in the engine's place.
@@ -80,15 +84,20 @@ def measure(name: str, kind: str, count: int, rounds: int, release: Path | None)
             script = [sys.executable, "-P", "-m", "benchmarks.churn.contender", name, kind, str(count)]
             result = json.loads(subprocess.check_output(script, env=os.environ | environment))
             samples.append(1000 * result["seconds"])
-            digests.add(result["digest"])
-    if len(digests) > 1:
-        raise TocsinError(f"the present code and the release have different matches after {name!r} with {kind!r}")
+            scored.add(result["scored"])
+            unscored.add(result["unscored"])
+        if peers and kind in PEERS and name != "slowest":
+            seconds, matches = measure_peer(name, kind, count)
+            row.peer.append(1000 * seconds)
+            unscored.add(matches)
+    if len(scored) > 1 or len(unscored) > 1:
+        raise TocsinError(f"the contenders have different matches after {name!r} with {kind!r}")
     return row
 
 
 def format_rows(rows: Sequence[Row], release: str) -> str:
     """Return the results as a table."""
-    header = ("Case", "Kind", "Subscriptions", "ms", f"{release}, ms", "Speed-up")
+    header = ("Case", "Kind", "Subscriptions", "ms", f"{release}, ms", "Speed-up", "Peer, ms")
     cells = (
         (
             CASES[row.case].title,
@@ -97,6 +106,7 @@ def format_rows(rows: Sequence[Row], release: str) -> str:
             format_spread(row.present),
             format_spread(row.release),
             format_ratio(row.release, row.present),
+            format_spread(row.peer) + (f" ({PEERS[row.kind].name})" if row.peer else ""),
         )
         for row in rows
     )
@@ -110,6 +120,7 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--rounds", type=command.count, default=3)
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for the number of subscriptions")
     parser.add_argument("--release", default=RELEASE, metavar="COMMIT", help=f"the release (default: {RELEASE})")
+    parser.add_argument("--no-peers", dest="peers", action="store_false", help="leave out the other libraries")
     options = parser.parse_args(argv)
     for name in set(options.cases) - set(CASES):
         parser.error(f"there is no case {name!r}; choose from {', '.join(CASES)}")

@@ -6,6 +6,8 @@ then answers each command on its standard input with one line of JSON:
 * ``answers``: an object whose ``matches`` lists the numbers of each event's matching rules;
 * ``load``: the thread's CPU nanoseconds to parse and index the rules once more;
 * ``first-load``, for the Java libraries: the same for the load at the start;
+* ``update``, for the Java libraries: the mean CPU nanoseconds to replace rule i by line i of the file ``updates`` and
+  match one event;
 * ``threads SIZE COUNT``, for Tocsin: the throughput of two threads that share a matcher, relative to that of one;
 * ``STAGE SIZE COUNT``: the thread's CPU nanoseconds to take the first COUNT events, SIZE at a time, up to a `Stage`.
 """
@@ -68,6 +70,10 @@ class Contender:
     def load_seconds(self, command: Literal["load", "first-load"] = "load") -> float:
         """Load the rules once more and return the CPU time, or return that of the first load."""
         return int(self._ask(command)) / 1e9
+
+    def update_seconds(self) -> float:
+        """Apply the updates, and return the mean CPU time of one update and one match."""
+        return int(self._ask("update")) / 1e9
 
     def thread_speed_up(self, size: int, count: int) -> float:
         """Return how many times as many events two threads match as one, by the clock."""

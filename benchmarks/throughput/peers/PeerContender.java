@@ -34,6 +34,8 @@ public class PeerContender {
     interface Library {
         /** Returns the numbers of the matching rules of each JSON event. */
         List<List<Integer>> match(List<byte[]> events) throws Exception;
+
+        void replace(int number, String before, String after) throws Exception;
     }
 
     static class EventRuler implements Library {
@@ -44,6 +46,11 @@ public class PeerContender {
             for (int number = 0; number < patterns.size(); number++) {
                 machine.addRule(number, patterns.get(number));
             }
+        }
+
+        public void replace(int number, String before, String after) throws Exception {
+            machine.deleteRule(number, before);
+            machine.addRule(number, after);
         }
 
         public List<List<Integer>> match(List<byte[]> events) throws Exception {
@@ -63,13 +70,21 @@ public class PeerContender {
             monitor = new Monitor(new StandardAnalyzer(), new MultipassTermFilteredPresearcher(3), configuration);
             List<MonitorQuery> registered = new ArrayList<>();
             for (String words : queries) {
-                var all = new BooleanQuery.Builder();
-                for (String word : words.split(" ")) {
-                    all.add(new TermQuery(new Term("text", word)), BooleanClause.Occur.FILTER);
-                }
-                registered.add(new MonitorQuery(Integer.toString(registered.size()), all.build()));
+                registered.add(query(registered.size(), words));
             }
             monitor.register(registered);
+        }
+
+        private static MonitorQuery query(int number, String words) {
+            var all = new BooleanQuery.Builder();
+            for (String word : words.split(" ")) {
+                all.add(new TermQuery(new Term("text", word)), BooleanClause.Occur.FILTER);
+            }
+            return new MonitorQuery(Integer.toString(number), all.build());
+        }
+
+        public void replace(int number, String before, String after) throws Exception {
+            monitor.register(query(number, after));
         }
 
         public List<List<Integer>> match(List<byte[]> events) throws Exception {
@@ -94,7 +109,7 @@ public class PeerContender {
 
     public static void main(String[] arguments) throws Exception {
         Path folder = Path.of(arguments[1]);
-        List<String> rules = Files.readAllLines(folder.resolve("rules"));
+        List<String> rules = new ArrayList<>(Files.readAllLines(folder.resolve("rules")));
         List<byte[]> events = Files.readAllLines(folder.resolve("events")).stream()
                 .map(line -> line.getBytes(StandardCharsets.UTF_8))
                 .toList();
@@ -117,6 +132,16 @@ public class PeerContender {
                 long started = clock.getCurrentThreadCpuTime();
                 library = load(arguments[0], rules);
                 System.out.println(clock.getCurrentThreadCpuTime() - started);
+                continue;
+            }
+            if (line.equals("update")) {
+                List<String> updates = Files.readAllLines(folder.resolve("updates"));
+                long started = clock.getCurrentThreadCpuTime();
+                for (int number = 0; number < updates.size(); number++) {
+                    library.replace(number, rules.set(number, updates.get(number)), updates.get(number));
+                    library.match(List.of(events.get(number % events.size())));
+                }
+                System.out.println((clock.getCurrentThreadCpuTime() - started) / updates.size());
                 continue;
             }
             String[] words = line.split(" ");
