@@ -19,7 +19,7 @@ from tocsin.index.search.reader import LiveSegment
 from tocsin.index.segments.deletions import NO_DELETIONS
 from tocsin.index.segments.manifest import SegmentEntry
 from tocsin.index.segments.segment import Segment, split_by_policy
-from tocsin.schemas.codecs.json_codec import encode_expression
+from tocsin.schemas.codecs.wire_expression import encode_expression
 from tocsin.schemas.expression import Compare
 from tocsin.schemas.predicates import iterate_leaves
 from tocsin.schemas.records import Subscription
