@@ -79,6 +79,8 @@ SINCE_7 = {
 }
 """The predicates and functions that format 7 adds."""
 
+SINCE_8 = {"paused": {"filter": "origin exists", "paused": True}}
+
 ALERTS = {"quiet": {"filter": "origin exists", "alert": {"per": ["origin"], "cooldown": "10m"}}}
 """Subscriptions with a policy, which have a segment of their own from format 7 on."""
 
@@ -116,7 +118,10 @@ def events() -> list[Event]:
 
 def first(format_: int = FORMAT) -> dict[str, dict[str, Any]]:
     """Return the records of the first version in the directory of a format."""
-    return RECORDS | (DUPLICATES if format_ >= 4 else {}) | (SINCE_7 if format_ >= 7 else {})
+    additions = {4: DUPLICATES, 7: SINCE_7, 8: SINCE_8}
+    return RECORDS | {
+        id_: body for since, added in additions.items() if format_ >= since for id_, body in added.items()
+    }
 
 
 def final(format_: int = FORMAT) -> list[Subscription]:
