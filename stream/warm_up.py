@@ -157,7 +157,7 @@ def _compare_long_fields() -> None:
 def _apply_policies() -> None:
     """Call the kernels of policies without an engine, on arrays of the types that its matches give."""
     state, block, rows = AlertState(), EventBlock.from_events([Event({"a": ("x",)})]), np.zeros(1, np.int64)
-    changed_data(block, read_values(block, "a", rows))
+    changed_data(block, read_values(block, "a", rows), has_by=False)
     present_masks(block)
     pack_members(MemberTable().number(rows, rows, 1), rows, np.zeros((GROUP_COLUMNS, 1), np.int64))
     state.update([Definition(b"a", b'{"silence":"1s","expect":true}')])

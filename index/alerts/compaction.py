@@ -13,6 +13,9 @@ from tocsin.index.columns.slices import slice_indices
 KEPT_SHARE = 0.875
 """Eviction leaves this share of the limit in use, so that its cost is spread over many new keys."""
 
+ROOMY_SHARE = 0.75
+"""Evicted keys are expected again below this share of the limit. Any earlier, they would only be evicted again."""
+
 MIN_FULL_BYTES = 1 << 16
 
 SPARE_WORDS = 1 << 13
@@ -39,9 +42,12 @@ def compact(tables: Tables) -> Tables:
 
     budget = int(KEPT_SHARE * counters[at.LIMIT_BYTES])
     if used_bytes(counters) > counters[at.LIMIT_BYTES] and at.ENTRY_BYTES * len(kept) + 8 * words.sum() > budget:
-        touched = np.where(entries[kept, at.FLAGS] & at.IS_EXPECTED, counters[at.EVENTS], entries[kept, at.TOUCHED])
+        is_expected = entries[kept, at.FLAGS] & at.IS_EXPECTED != 0
+        touched = np.where(is_expected, counters[at.EVENTS], entries[kept, at.TOUCHED])
         stays = choose_survivors(slots, touched, at.ENTRY_BYTES + 8 * words, budget)
         rules[:, at.EVICTED] += np.bincount(np.delete(slots, stays), minlength=len(rules))
+        is_expected[stays] = False
+        rules[slots[is_expected], at.IS_STARTING] |= at.WITH_ROOM
         kept, slots, blobs, words = kept[stays], slots[stays], blobs[stays], words[stays]
     rules[:, at.KEYS] = np.bincount(slots, minlength=len(rules))
 

@@ -16,6 +16,8 @@ from tocsin.schemas.alerts import AlertPolicy, LeastChange, decode_policy
 
 _MASK_BITS, _BITS_PER_NAME = 62, 3
 
+_SHORT_POLICY_BYTES = 512
+
 POLICY_COLUMNS = (
     *(at.KIND, at.LIFETIME, at.COOLDOWN, at.COUNT, at.WITHIN, at.FOR, at.REPEAT, at.HAS_UNTIL, at.SILENCE),
     *(at.RESOLVED, at.DIRECTION, at.AMOUNT, at.IS_PERCENTAGE),
@@ -49,14 +51,20 @@ class CompiledPolicy(NamedTuple):
     row: tuple[int, ...]
 
 
-@lru_cache(4096)
 def compile_policy(encoded: bytes) -> CompiledPolicy:
-    """Decode a policy."""
+    """Decode a policy. Few long ones are cached, because ``expect`` and ``until`` can take a megabyte each."""
+    return _compile_short(encoded) if len(encoded) <= _SHORT_POLICY_BYTES else _compile_long(encoded)
+
+
+def _compile(encoded: bytes) -> CompiledPolicy:
     p = decode_policy(encoded)
     direction, amount, is_percentage = p.least_change or LeastChange(0, 0.0, False)
     row = _kind(p), p.longest + RETENTION, p.cooldown, p.count, p.within, p.for_, p.repeat, bool(p.until), p.silence
     change = direction, int(np.float64(amount).view(np.int64)), is_percentage
     return CompiledPolicy(encoded, p, p.identity, (*row, p.resolved, *change))
+
+
+_compile_short, _compile_long = lru_cache(4096)(_compile), lru_cache(4)(_compile)
 
 
 def keeps_state(old: Definition, new: Definition) -> bool:

@@ -12,7 +12,7 @@ from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.batch import AlertBatch, AlertEvents, empty_rows
 from tocsin.index.alerts.compaction import are_needed
-from tocsin.index.alerts.definitions import Definition, compile_policy
+from tocsin.index.alerts.definitions import Definition
 from tocsin.index.alerts.keys import scatter_rows
 from tocsin.index.alerts.last_match import NO_PARTITION, decode_last_matches, stored_key
 from tocsin.index.alerts.layout import Int64s, Tables
@@ -28,7 +28,7 @@ CAUSE, SUBSCRIPTION, STATUS, SCORE, INCIDENT, EVENT, KEY, REFERENCE, IS_UNMATCHE
 ``INCIDENT`` is 0 if there is none. ``IS_UNMATCHED`` is set if the cited event matches neither filter."""
 
 _REFERENCE_HEAD = 16
-"""The digest and the double before the JSON of a reference."""
+"""The word and the double before the JSON of a reference."""
 
 _POSITION_BITS = 53
 """An expected key's position has this many bits, which every JSON reader keeps."""
@@ -110,8 +110,7 @@ class Output:
             cited, columns[EVENT] = np.unique(causes[0, groups], return_inverse=True)
             keys, events, columns[KEY] = batch.keys, batch.events.take(cited), batch.groups[col.KEY, groups]
         if len(silent := np.flatnonzero(is_silent)):
-            own = [subscriptions[number] for number in columns[SUBSCRIPTION, silent].tolist()]
-            last_keys, last_events = self._last_matches(out[:, silent], own)
+            last_keys, last_events = self._last_matches(out[:, silent])
             numbers = np.arange(len(silent))
             columns[KEY, silent], columns[EVENT, silent] = len(keys) + numbers, events.size + numbers
             keys, events = ByteRows.concatenate([keys, last_keys]), AlertEvents.concatenate([events, last_events])
@@ -120,12 +119,11 @@ class Output:
             columns = columns.take(order, axis=1)
         yield Firings(columns, subscriptions, events, keys, references)
 
-    def _last_matches(self, out: Int64s, subscriptions: list[Definition]) -> tuple[ByteRows, AlertEvents]:
+    def _last_matches(self, out: Int64s) -> tuple[ByteRows, AlertEvents]:
         """Return what some silences cite. For an expected key that is the start of the wait, at a unique position."""
         keys, events = decode_last_matches([self._texts[text] for text in out[at.OUT_BLOB].tolist()])
         for row in np.flatnonzero(events.columns[col.PARTITION] == NO_PARTITION).tolist():
-            start = out[at.OUT_DEADLINE, row] - compile_policy(subscriptions[row].policy).options.silence
-            position = out[at.OUT_INCIDENT, row] >> 1 & (1 << _POSITION_BITS) - 1
+            start, position = out[at.OUT_WAIT_START, row], out[at.OUT_INCIDENT, row] >> 1 & (1 << _POSITION_BITS) - 1
             events.columns[[col.TIME, col.TIMESTAMP, col.OFFSET], row] = start, start, position
         return keys, events
 

@@ -36,8 +36,8 @@ from tocsin.index.jit.kernel import inlined, kernel
 _AHEAD = 8
 """An entry is prefetched this many steps before its use, and its bucket twice as many."""
 
-_ROUNDING = 2.0**-51
-"""The relative error that doubles can add to a difference of decimal numbers."""
+_ROUNDING = 2.0**-53
+"""The relative error of rounding to a double."""
 
 _SPREAD = 0x2545F4914F6CDD1D
 
@@ -316,18 +316,26 @@ def _observes(events, event, slot, rules):  # type: ignore[no-untyped-def]
 
 @kernel
 def _has_changed(groups, group, entry, tables):  # type: ignore[no-untyped-def]
-    """Compare a match with the reference. Both begin with a digest and a double."""
+    """Compare a match with the reference. Both begin as `tocsin.index.alerts.keys.changed_data` writes them."""
     rules, slot, start = tables.rules, tables.entries[entry, at.SLOT], groups.data_offsets[group]
     if not is_blob_empty(entry, tables):
         stored = 8 * (tables.entries[entry, at.BLOB] + BLOB_HEADER + 1)
+        new_word, old_word = read_word(groups.data, start), read_word(tables.arena_bytes, stored)
         if not rules[slot, at.AMOUNT]:
-            return read_word(groups.data, start) != read_word(tables.arena_bytes, stored)
+            return new_word != old_word
         new, old = _to_double(read_word(groups.data, start + 8)), _to_double(read_word(tables.arena_bytes, stored + 8))
-        if not (new > old and rules[slot, at.DIRECTION] < 0) and not (new < old and rules[slot, at.DIRECTION] > 0):
+        move = (new - old) + (new_word - old_word)
+        if not (move > 0 and rules[slot, at.DIRECTION] < 0) and not (move < 0 and rules[slot, at.DIRECTION] > 0):
             least = _to_double(rules[slot, at.AMOUNT]) * (abs(old) / 100 if rules[slot, at.IS_PERCENTAGE] else 1.0)
-            return new != old and abs(new - old) + _ROUNDING * max(abs(new), abs(old)) >= least * (1 - _ROUNDING)
+            return move != 0 and abs(move) + (_error_of(new) + _error_of(old)) >= least * (1 - 6 * _ROUNDING)
     store_text(groups.data, groups.data_offsets, group, False, entry, tables)
     return False
+
+
+@inlined
+def _error_of(double):  # type: ignore[no-untyped-def]
+    """Return how far a double can be from the decimal number that it stands for. Integers of 64 bits are exact."""
+    return 0.0 if double == np.floor(double) and abs(double) <= 2.0**63 else _ROUNDING * abs(double)
 
 
 @inlined
@@ -385,6 +393,7 @@ def _report_silence(group, entry, tables):  # type: ignore[no-untyped-def]
     entries = tables.entries
     _begin_incident(entries[entry, at.DEADLINE], np.int64(0), entry, tables)
     emit(group, entry, at.SILENT, entries[entry, at.SCORE], entries[entry, at.BLOB], tables)
-    tables.output[tables.counters[at.OUTPUTS] - 1, at.OUT_DEADLINE] = entries[entry, at.DEADLINE]
+    duration = tables.rules[entries[entry, at.SLOT], at.SILENCE]
+    tables.output[tables.counters[at.OUTPUTS] - 1, at.OUT_WAIT_START] = entries[entry, at.DEADLINE] - duration
     is_reported = tables.rules[entries[entry, at.SLOT], at.RESOLVED] != 0
     entries[entry, at.FLAGS] |= at.IS_SILENT | at.AWAITS_RESOLVED if is_reported else at.IS_SILENT

@@ -106,12 +106,19 @@ def distinct_data(values: Values) -> ByteRows:
     return ByteRows(digests.astype("<i8").view(np.uint8).ravel(), 8 * starts_of(counts, len(counts)))
 
 
-def changed_data(block: EventBlock, values: Values) -> tuple[ByteRows, npt.NDArray[np.bool_]]:
-    """Return each set's digest, number and bounded JSON, and whether it is one finite number."""
+def changed_data(block: EventBlock, values: Values, has_by: bool) -> tuple[ByteRows, npt.NDArray[np.bool_]]:
+    """Return each set's word, double and bounded JSON, and whether it is one finite number.
+
+    The word is a digest of the set. With ``by``, it is the remainder of `tocsin.index.columns.numbers` instead.
+    """
     texts = join_keys([values], len(values.codes)).table
-    heads = np.empty(len(texts), [("digest", "<i8"), ("number", "<f8")])
-    heads["digest"], heads["number"] = digest_rows(texts, 1)[:, 0], math.nan
+    heads = np.zeros(len(texts), [("word", "<i8"), ("number", "<f8")])
+    heads["number"] = math.nan
     heads["number"][: len(values.terms)] = block.numbers.double[values.terms]
+    if has_by:
+        heads["word"][: len(values.terms)] = block.numbers.remainder[values.terms]
+    else:
+        heads["word"] = digest_rows(texts, 1)[:, 0]
     return join(fixed_rows(heads), bounded_keys(texts, shorten_keys(texts))), np.isfinite(heads["number"])
 
 

@@ -51,8 +51,11 @@ IS_LIVE, IS_PAUSED, IS_STARTING, IS_RESUMING, ID_HASH, KEYS, ALERTS, EVICTED, LA
 """The columns that most matches read come first.
 
 ``SINCE`` is the place in the log from which events count, or `NOWHERE` for a paused or removed subscription. ``AMOUNT``
-has the bits of a double. ``IS_STARTING`` and ``IS_RESUMING`` mark deadlines that start with the next time given.
+has the bits of a double. ``IS_STARTING`` and ``IS_RESUMING`` mark deadlines that have yet to start.
 """
+
+AT_NEXT_TIME, WITH_ROOM = 1, 2
+"""The bits of ``IS_STARTING``: expected keys are new, or have been evicted."""
 
 EACH_MATCH, COUNTS_MATCHES, COUNTS_VALUES, AWAITS_SILENCE, FOLLOWS_RUNS, COMPARES_VALUES = range(6)
 """The kinds of policy. The last two ignore late events."""
@@ -87,8 +90,8 @@ RULES, GRACE, ALL_SUPPRESSED, ALL_LATE, LATE_SLOT, LATE_BEFORE, ALL_UNRELATED, U
 late."""
 
 OUTPUT_COLUMNS = 7
-OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_DEADLINE = range(OUTPUT_COLUMNS)
-"""``OUT_BLOB`` is the last match of a silence, or a reference. Only a silence has a deadline."""
+OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_WAIT_START = range(OUTPUT_COLUMNS)
+"""``OUT_BLOB`` is the last match of a silence, or a reference. Only a silence has the start of a wait."""
 
 FIRING, SILENT, ENDED = range(3)
 

@@ -132,7 +132,7 @@ class _Grouping:
         if shape.distinct:
             data = distinct_data(values)
         else:
-            data, is_number = changed_data(self._block, values)
+            data, is_number = changed_data(self._block, values, shape.has_by)
             is_kept = is_number[values.codes] if shape.has_by else is_kept
         groups[DATA] = self._data.add(Lookup(data, values.codes))
         return groups.compress(is_kept, axis=1)

@@ -14,7 +14,7 @@ from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.builder import Group, batch_of
-from tocsin.index.alerts.compaction import SPARE_WORDS, allocate, compact, used_bytes
+from tocsin.index.alerts.compaction import ROOMY_SHARE, SPARE_WORDS, allocate, compact, used_bytes
 from tocsin.index.alerts.definitions import DEFINED_COLUMNS, Definition, compile_policy, defined_row, keeps_state
 from tocsin.index.alerts.edits import affects_entries, expected_keys, postpone_deadlines, revise_entries
 from tocsin.index.alerts.firings import Firings, OpenIncident, Output, list_incidents
@@ -150,17 +150,19 @@ class AlertState:
             self._compact()
 
     def start_deadlines(self, time: int) -> None:
-        """Start the deadlines of the expected keys and resumed subscriptions that are new since the last call."""
+        """Start the deadlines of new expected keys, of evicted ones if there is room, and of resumed subscriptions."""
         if not self._has_unstarted:
             return
         rules = self._tables.rules
         is_active = (rules[:, at.IS_LIVE] != 0) & (rules[:, at.IS_PAUSED] == 0)
         if len(resuming := np.flatnonzero(is_active & (rules[:, at.IS_RESUMING] != 0))):
             postpone_deadlines(self._tables, resuming, time)
+        rules[resuming, at.IS_RESUMING] = 0
         for slot in np.flatnonzero(is_active & (rules[:, at.IS_STARTING] != 0)).tolist():
-            self._expect(cast(Definition, self._definitions[slot]), time)
-        rules[is_active, at.IS_STARTING] = rules[is_active, at.IS_RESUMING] = 0
-        self._has_unstarted = False
+            if rules[slot, at.IS_STARTING] & at.AT_NEXT_TIME or self.size < ROOMY_SHARE * self.memory_bytes:
+                rules[slot, at.IS_STARTING] = 0
+                self._expect(cast(Definition, self._definitions[slot]), time)
+        self._has_unstarted = bool(rules[is_active, at.IS_STARTING].any())
 
     def restart_deadlines(self, time: int) -> None:
         """Let every pending deadline count from a time, unless it is later."""
@@ -268,7 +270,7 @@ class AlertState:
             if new.paused or is_resumed:
                 rules[slot, at.SINCE] = at.NOWHERE if new.paused else since
             if options.expect or (is_resumed and options.silence):
-                rules[slot, at.IS_STARTING] = self._has_unstarted = True
+                rules[slot, at.IS_STARTING], self._has_unstarted = at.AT_NEXT_TIME, True
                 rules[slot, at.IS_RESUMING] |= is_resumed
             if old is not None and affects_entries(old, new) and rules[slot, at.KEYS]:
                 edits[slot] = old, new
@@ -305,6 +307,7 @@ class AlertState:
         self._tables = compact(self._tables)
         self._evicted += int(self._tables.rules[:, at.EVICTED].sum() - before)
         self._tables.rules[self._removed] = 0
+        self._has_unstarted |= bool(self._tables.rules[:, at.IS_STARTING].any())
         self._free, self._removed = self._free + self._removed, []
 
     def _reserve(self, blob_words: int) -> None:

@@ -316,8 +316,9 @@ def _has_changed(least: LeastChange | None, entry: _Entry, values: tuple[Value, 
 
 
 def _decimal(number: Value) -> Fraction:
-    """Return a double as people write it, so that 0.3 is 0.1 more than 0.2."""
-    return Fraction(repr(float(number)))
+    """Return a number as people write it, so that 0.3 is 0.1 more than 0.2."""
+    exact = Fraction(number)
+    return exact if exact.denominator == 1 and abs(exact) <= 2**63 else Fraction(repr(float(number)))
 
 
 def _cools_down(policy: AlertPolicy, entry: _Entry, time: int) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Final
 
 from tocsin.schemas.alerts import AlertPolicy
@@ -21,7 +21,7 @@ def find_policy_mistakes(policy: AlertPolicy, expression: Expression, until: Exp
     """Yield the likely mistakes of a policy, given the subscription's filter and the policy's ``until``."""
     tested = _attributes(expression)
     for name in filter(None, (*policy.per, policy.distinct, policy.changed)):
-        if message := _describe_name(name, tested):
+        if message := describe_name(name, tested):
             yield message
     if until is not None:
         yield from (f"in until, {message}" for message in find_likely_mistakes(until))
@@ -69,21 +69,21 @@ def describe_object(name: str, field: str) -> str:
     )
 
 
-def _describe_name(name: str, tested: set[str]) -> str | None:
-    """Return why a name in a policy is probably absent from every event."""
+def describe_name(name: str, known: Collection[str]) -> str | None:
+    """Return why a name in a policy is probably absent from every event, given a filter's or an event's attributes."""
     opening = f"the alert policy reads {name!r:.80} as the name of"
     if _NO_ATTRIBUTE.search(name):
         return (
             f"{opening} a field; it takes no functions or wildcards, and a record's own attributes are $key, $topic "
             "and $headers.NAME"
         )
-    if name in tested:
+    if name in known:
         return None
     if "," in name:
         return f"{opening} one field, with the comma; for several, use a list"
     if name.endswith(".keyword"):
         return f"{opening} a field, but events have no .keyword; write {name.removesuffix('.keyword')!r:.80}"
-    if fields := sorted(other for other in tested if other.startswith(f"{name}.")):
+    if fields := sorted(other for other in known if other.startswith(f"{name}.")):
         return describe_object(name, fields[0])
     return describe_position(name)
 

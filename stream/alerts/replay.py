@@ -51,6 +51,8 @@ class LogReplay:
         The marker that is being applied, or else the latest one.
     notes
         Messages for the job's log about the latest `Start`.
+    warnings
+        Those of the latest `Matches`.
     """
 
     def __init__(self, folder: Path | None) -> None:
@@ -58,6 +60,7 @@ class LogReplay:
         self.run, self.last_change, self.rounds = "", 0, 0
         self.marker: Marker | None = None
         self.notes: list[str] = []
+        self.warnings: dict[str, str] = {}
         self._listed: set[bytes] | None = None
         self._skipped_at: int | None = None  # only from a start to its listing, so no snapshot stores it
         self._old_round = _OldRound(folder)
@@ -124,7 +127,7 @@ class LogReplay:
         self.last_change = changes.number
 
     def _add_matches(self, offset: int, matches: Matches) -> None:
-        stream = matches.topic, matches.partition, matches.shard
+        stream, self.warnings = (matches.topic, matches.partition, matches.shard), matches.warnings
         self.waiting.limit(stream, matches.earliest)
         if matches.batch:
             self.waiting.add(Waiting(stream, offset, (0, 0), matches.first), matches.batch)
@@ -142,6 +145,7 @@ class LogReplay:
         state.set_conditions(marker.now, marker.memory_bytes)
         yield from self._old_round.end(state)
         state.set_rules(marker.rules)
+        state.start_deadlines(marker.now)
         reached = (self.progress.times.get(topic, {}).get(partition, NEVER) for topic, partition in marker.unread)
         watermark = max(min(reached, default=-NEVER) - 1, marker.clock, state.clock)
         yield from self._release(watermark)

@@ -16,7 +16,7 @@ import math
 import threading
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import closing, nullcontext
 from dataclasses import dataclass
 from itertools import chain
@@ -39,7 +39,7 @@ from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.alert_recorder import AlertRecorder
-from tocsin.stream.encoding.alert_log import CHANGES_KEY, MARKER_KEY, START_KEY, Message
+from tocsin.stream.encoding.alert_log import CHANGES_KEY, MARKER_KEY, MATCHES_PREFIX, START_KEY, Message
 from tocsin.stream.kafka.alert_topic import delete_records
 from tocsin.stream.monitoring.alert_instruments import AlertInstruments
 from tocsin.stream.workers.encoding import Encoding
@@ -57,6 +57,9 @@ ALERTS_AT_ONCE = 16_384
 
 IDLE_COMMIT_SECONDS = 5.0
 """Rounds without alerts need no commit. One is made at this interval, so that the group's lag stays meaningful."""
+
+MAX_WARNINGS = 100
+"""A run of the job warns about at most this many names in policies, once each."""
 
 POLL_SECONDS, REGISTRY_PAUSE_SECONDS = 0.1, 5.0
 
@@ -115,7 +118,8 @@ class AlertStage:
         job, topic = context.settings.job, context.settings.topics.event_topics[0]
         self._encoder = AlertEncoder(context.encoding, job.emit, topic, job.alert_hide_unmatched)
         self._recorder = AlertRecorder(context.folder, context.say)
-        self._log_bytes = 0
+        self._log_bytes = self._snapshot_bytes = 0
+        self._warned: set[str] = set()
         self._committed_at = -math.inf
         self._can_delete = True
 
@@ -171,8 +175,17 @@ class AlertStage:
                 self._context.say(note)
         elif message.key == MARKER_KEY:
             size = self.log.state.size + SUBSCRIPTION_COST * len(self.log.state) + self.log.waiting.size
+            size = max(size, self._snapshot_bytes)  # long policies and labels exceed the estimate
             if message.offset + 1 >= self._position.offset and self._log_bytes > max(MIN_SNAPSHOT_BYTES, size):
                 self._write_snapshot(message.offset + 1)
+        elif message.key.startswith(MATCHES_PREFIX) and not self.is_recovering:
+            self._warn(self.log.warnings)
+
+    def _warn(self, warnings: Mapping[str, str]) -> None:
+        for name, warning in warnings.items():
+            if name not in self._warned and len(self._warned) < MAX_WARNINGS:
+                self._warned.add(name)
+                self._context.say(f"warning: {warning}")
 
     def _deliver(self, message: Message) -> None:
         """Apply a message, and commit its alerts (steps 1 to 3)."""
@@ -224,10 +237,11 @@ class AlertStage:
     def _write_snapshot(self, start: int) -> None:
         """Step 4. A snapshot that is interrupted is named by no position, so it is ignored."""
         token = uuid.uuid4().hex
-        self.activity = "it is writing a snapshot"
+        self.activity, self._snapshot_bytes = "it is writing a snapshot", 0
         for part in snapshot_parts(self.log, token):
             self._check_stop()
             self._output.producer.commit_rows(part)
+            self._snapshot_bytes += sum(len(value) for _, _, value in part)
             failpoints.reach("alerts.snapshot")
         # A position that is ahead by one can be inside the next round, and must not go back.
         reached = (

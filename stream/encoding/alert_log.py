@@ -90,6 +90,8 @@ class Matches(msgspec.Struct, frozen=True, array_like=True):
         The ``ORDER`` of the first event in ``batch``.
     batch
         An encoded `tocsin.index.alerts.batch.AlertBatch`, or empty.
+    warnings
+        For the job's log, by the name in a policy that each is about. The state does not depend on them.
     """
 
     topic: str
@@ -100,6 +102,7 @@ class Matches(msgspec.Struct, frozen=True, array_like=True):
     reached: int
     first: int = 0
     batch: bytes = b""
+    warnings: dict[str, str] = {}
 
     @property
     def key(self) -> bytes:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import random
+from collections.abc import Mapping
 from functools import partial
 from time import time_ns
 from typing import NamedTuple
@@ -18,9 +20,11 @@ from tocsin.index.alerts.keys import scatter_rows
 from tocsin.index.alerts.matching import PolicyMatches
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.columns.joined_rows import Lookup, join
+from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
+from tocsin.schemas.validation.policy_warnings import describe_name
 from tocsin.stream.common.arrow_columns import from_arrow
 from tocsin.stream.encoding.alert_log import MAX_AHEAD, Matches, decode_matches
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS
@@ -36,6 +40,9 @@ BLOCK_BYTES = 8_000_000
 
 TRUSTED_RECORDS = 4
 """A partition has reached the earliest time of this many last records, because a single one can be far ahead."""
+
+CHECKED_NAMES = 16
+"""For a message, events are decoded to explain why they lack at most this many names in policies."""
 
 Flags = npt.NDArray[np.bool_]
 
@@ -58,6 +65,7 @@ class MessageWriter:
         self._offsets: list[Int64s] = []
         self._times: list[Int64s] = []
         self._partition = -1
+        self._warnings: dict[str, str | None] = {}
 
     @property
     def is_full(self) -> bool:
@@ -74,13 +82,15 @@ class MessageWriter:
             times = times.copy()
             times[list(originals)] = np.minimum(times[list(originals)], _alert_times([*originals.values()], now))
         self._builder.add(matches, partial(self._describe, block, times[rows], self._offsets[-1][rows]))
+        self._check_names(block.block, matches.absent)
 
     def finish(self) -> Finished:
         """Return the message. At least one block must have been added."""
         offsets, times = np.concatenate(self._offsets), np.concatenate(self._times)
         order = np.minimum.accumulate(times[::-1])[::-1]  # a record waits no longer than its successor
         source = self._task.topic, self._partition, self._shard.number
-        message = Matches(*source, int(offsets[-1]) + 1, int(order[0]), int(order[-TRUSTED_RECORDS:][0]))
+        progress = int(offsets[-1]) + 1, int(order[0]), int(order[-TRUSTED_RECORDS:][0])
+        message = Matches(*source, *progress, warnings={name: text for name, text in self._warnings.items() if text})
         if (built := self._builder.finish()) is None:
             return Finished(message, int(offsets[0]), empty_rows(0), np.zeros(0, np.int64))
         batch, matches = built
@@ -89,6 +99,12 @@ class MessageWriter:
         message = msgspec.structs.replace(message, first=int(columns[col.ORDER, 0]), batch=batch.encode())
         matched = np.flatnonzero(matches)
         return Finished(message, int(offsets[0]), batch.ids.take(matched), matches[matched])
+
+    def _check_names(self, block: EventBlock, absent: Mapping[str, int]) -> None:
+        """If there are many names, each message checks others."""
+        names = [name for name in absent if name not in self._warnings]
+        for name in random.sample(names, min(len(names), CHECKED_NAMES - len(self._warnings))):
+            self._warnings[name] = describe_name(name, block.events[absent[name]].attributes)
 
     def _describe(
         self, block: MatchedBlock, times: Int64s, offsets: Int64s, rows: Int64s, need_key: Flags, need_body: Flags

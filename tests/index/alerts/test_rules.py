@@ -129,6 +129,23 @@ def test_an_entry_expires_an_hour_after_its_durations_unless_it_is_awaited(polic
     assert play(with_policy(policy), steps) == results
 
 
+@pytest.mark.parametrize(
+    ("by", "values", "results"),
+    [
+        (5, [10**16, 10**16 + 2, 10**16 + 4, 10**16 + 5], "---F"),
+        (5, [2**62 + 511, 2**62 + 513, 2**62 + 516], "--F"),
+        ("+2", [2**63 - 1, 2**63 - 3, 2**63 - 2, 2**63 - 1], "---F"),
+        (1, [1e15 + 0.5, 1e15 + 1.25, 1e15 + 1.5], "--F"),
+        (0.1, [0.2, 0.3, 0.399999999999999, 0.4], "-F-F"),
+        ("10%", [1e23, 1.09e23, 1.1e23], "--F"),
+        (1e308, [-1.7e308, -1.6e308, 1.7e308], "--F"),
+    ],
+)
+def test_by_is_exact_for_integers_and_for_decimals_of_15_digits(by, values, results):
+    both = with_policy({"changed": "v", "by": by})
+    assert "".join("F" if both.notify([{"x": 1, "v": value}], [0]) else "-" for value in values) == results
+
+
 def test_events_and_deadlines_outside_the_validity_period_are_ignored():
     period = {"not_before": at(10).isoformat(), "not_after": at(20).isoformat()}
     run = with_policy({"per": ["k"], "on_change": True, "resolved": True}, **period)

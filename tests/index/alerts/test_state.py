@@ -2,6 +2,7 @@
 
 import hashlib
 import random
+import tracemalloc
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 from unittest.mock import patch
@@ -196,6 +197,32 @@ def test_one_huge_key_evicts_no_other_silence():
     matcher.notify([{"k": key} for key in (*range(20), "x" * 600_000)], [start] * 21)
     silent = matcher.advance(start + timedelta(minutes=1))
     assert (len(silent), silent[-1].key) == (2_100, {"k": ["x" * 60 + "…"]})
+
+
+def test_an_evicted_expected_key_is_expected_again_once_there_is_room():
+    expecting = {"per": "k", "silence": "10m", "expect": [{"k": key} for key in range(300)]}
+    state = state_of({b"s": expecting, b"flood": {"cooldown": "1m"}}, limit=100_000)
+    state.start_deadlines(0)
+    process(state, [event(key, [b"flood"]) for key in range(1_000)])
+    state.start_deadlines(MINUTE)
+    evicted = statistics(state, b"s").evicted
+    assert len(fired(state.advance(11 * MINUTE))) == 300 - evicted < 300
+
+    assert not fired(state.advance(70 * MINUTE))  # the other keys expire
+    state = AlertState.from_arrays(state.to_arrays())
+    state.start_deadlines(70 * MINUTE)
+    assert (len(fired(state.advance(79 * MINUTE))), len(fired(state.advance(80 * MINUTE)))) == (0, evicted)
+
+
+def test_large_policies_are_not_kept_after_their_subscriptions():
+    keys = [{"k": f"{key:0900}"} for key in range(100)]
+    policies = {b"%d" % n: {"per": "k", "silence": "1m", "expect": keys, "epoch": str(n)} for n in range(40)}
+    tracemalloc.start()
+    try:
+        state_of(policies)
+        assert tracemalloc.get_traced_memory()[0] < 2_000_000
+    finally:
+        tracemalloc.stop()
 
 
 def test_the_state_of_a_later_release_is_refused():

@@ -225,6 +225,16 @@ def test_an_expected_key_cites_a_position_of_its_own(tmp_path):
     assert first == second == {"topic": "events", "partition": -1, "key": None, "time": "1970-01-01T00:10:00.000Z"}
 
 
+def test_a_round_expects_evicted_keys_again_under_a_higher_limit(tmp_path):
+    log, policy = LocalLog(tmp_path), {"per": "k", "silence": "1m", "expect": [{"k": key} for key in range(800)]}
+    log.write(MARKER_KEY, Marker(0, 0, 100_000, CURRENT_RULES))
+    log.subscribe({"s": {"filter": "x = 1", "alert": policy}})
+    assert log.replay.state.totals.evicted
+    for minute in (1, 2):
+        log.batch(clock=minute * MINUTE)
+    assert len(log.alerts) == 800
+
+
 @pytest.mark.parametrize(
     ("policy", "hides", "logged", "resolved_shows"),
     [

@@ -395,6 +395,24 @@ def test_a_client_lists_what_is_firing_while_the_job_is_stopped(job_with, monkey
         assert [one.id for one in client.firing(labels={"of": "b"})] == ["b"]
 
 
+@pytest.mark.parametrize("shards", [1, 2])
+def test_the_job_warns_once_about_a_name_in_a_policy_that_has_no_value(job_with, shards):
+    job = job_with(f"job.shards={shards}")
+    policies = [
+        {"per": "host", "on_change": True},
+        {"count": 2, "within": "1m", "distinct": "user"},
+        {"per": ["zone.keyword", "absent"], "cooldown": "1m"},
+    ]
+    job.subscribe({f"s{number}": {"filter": "x = 1", "alert": policy} for number, policy in enumerate(policies)})
+    job.start()
+    for _ in range(2):
+        job.publish(0, {"x": 1, "host": {"name": "a"}, "user": [{"id": 1}], "zone": "z"})
+        job.run.batch()
+    job.run.settle()
+    host, user, zone = sorted(line for line in job.run.log if line.startswith("warning: the alert policy reads"))
+    assert ("'host.name'" in host, "'user.id'" in user, "write 'zone'" in zone) == (True, True, True)
+
+
 def test_a_kill_in_the_first_transaction_of_the_log_loses_no_state(job_with, monkeypatch):
     job = job_with()
     job.subscribe({"s": COOLDOWN})
