@@ -12,6 +12,7 @@ from tocsin.stream.commands.support.listing import print_table, wants_json
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     JsonLinesOption,
+    LabelFilterOption,
     SetOption,
     load,
     print_message,
@@ -25,9 +26,7 @@ if TYPE_CHECKING:
 def alerts_firing(
     context: typer.Context,
     id_: Annotated[str | None, typer.Argument(metavar="ID", help="List only those of this subscription.")] = None,
-    label: Annotated[
-        list[str] | None, typer.Option(metavar="NAME=VALUE", help="List only those with this label. Repeatable.")
-    ] = None,
+    label: LabelFilterOption = None,
     json: JsonLinesOption = False,
     config: ConfigOption = None,
     overrides: SetOption = None,

@@ -31,6 +31,11 @@ if TYPE_CHECKING:
 
 WAIT_SECONDS = 0.25
 
+WIDE_COLUMNS = 120
+"""A narrower table of alerts shows only the time of day."""
+
+INCIDENT_COLUMNS = 16
+
 
 def listen(
     context: typer.Context,
@@ -98,6 +103,12 @@ class _Match(NamedTuple):
     event: str
     labels: str
     alert: str
+    incident: str
+
+    @property
+    def height(self) -> int:
+        """The number of its lines. An incident id has its own, so that a long key cannot cut it off."""
+        return 2 if self.incident else 1
 
 
 def _matches(value: bytes) -> list[_Match] | None:
@@ -122,6 +133,7 @@ def _row(match: Notification) -> _Match:
         event=event.key or position,
         labels=", ".join(f"{label}={value}" for label, value in match.labels.items()),
         alert=_describe_alert(match.alert) if match.alert else "",
+        incident=(match.alert.incident if match.alert else None) or "",
     )
 
 
@@ -129,7 +141,7 @@ def _describe_alert(alert: AlertDetails) -> str:
     from tocsin.stream.client.streams import format_alert, format_key
 
     reference = f", was {format_key(alert.reference)}" if alert.reference else ""
-    return format_alert(alert) + reference + (f", incident {alert.incident}" if alert.incident else "")
+    return format_alert(alert) + reference
 
 
 def _show_table(notifications: Iterator[list[bytes]], subscription: str | None) -> None:
@@ -137,13 +149,16 @@ def _show_table(notifications: Iterator[list[bytes]], subscription: str | None) 
     from rich.live import Live
 
     shown = console()
-    rows: deque[_Match] = deque(maxlen=max(shown.height - 7, 5))
+    lines = max(shown.height - 7, 5)
+    rows: deque[_Match] = deque(maxlen=lines)
     total = foreign = 0
     with Live(console=shown, refresh_per_second=8) as live:
         for values in notifications:
             decoded = [_matches(value) for value in values]
             matches = [match for of_record in decoded for match in of_record or ()]
             rows.extend(match for match in matches if subscription in (None, match.subscription))
+            while sum(row.height for row in rows) > lines:
+                rows.popleft()
             others = decoded.count(None)
             total, foreign = total + len(decoded) - others, foreign + others
             live.update(_table(rows, _title(total, foreign), shown))
@@ -156,19 +171,21 @@ def _title(total: int, foreign: int) -> str:
 
 def _table(rows: Collection[_Match], title: str, shown: Console) -> Table:
     from rich.table import Table
+    from rich.text import Text
 
+    has_alerts = any(row.alert for row in rows)
     table = Table(title=title, title_justify="left", width=shown.width)
     table.add_column("event time", no_wrap=True)
     table.add_column("subscription", no_wrap=True, ratio=3)
     table.add_column("score", justify="right", no_wrap=True)
     table.add_column("rank", justify="right", no_wrap=True)
     table.add_column("event", no_wrap=True, ratio=3)
-    table.add_column("labels", no_wrap=True, ratio=4)
-    if has_alerts := any(row.alert for row in rows):
-        table.add_column("alert", no_wrap=True, ratio=4)
-    from rich.text import Text
-
+    table.add_column("labels", no_wrap=True, ratio=2 if has_alerts else 4)
+    if has_alerts:
+        table.add_column("alert", no_wrap=True, width=max(INCIDENT_COLUMNS, shown.width // 4 - 4))
     for row in rows:
-        texts = (row.time, row.subscription, format_score(row.score), str(row.rank), row.event, row.labels)
-        table.add_row(*(Text(printable(text)) for text in (*texts, *[row.alert] * has_alerts)))
+        time = row.time.rpartition("T")[2][:8] if has_alerts and shown.width < WIDE_COLUMNS else row.time
+        texts = map(printable, (time, row.subscription, format_score(row.score), str(row.rank), row.event, row.labels))
+        alert = "\n".join(map(printable, (row.alert, row.incident)[: row.height]))
+        table.add_row(*map(Text, (*texts, *[alert] * has_alerts)))
     return table

@@ -163,13 +163,7 @@ def subscriptions_pause(
 
     Its runs end without a notification, and it reports no silences.
     """
-    settings = load(context, config, overrides)
-    _check_id(id_)
-    from tocsin.stream.commands.support.kafka import open_client
-
-    with open_client(settings) as client:
-        receipt = client.pause(id_, wait=wait, timeout=timeout)
-    print_message(f"paused {printable(id_)}: {receipt}{'; the job has accepted it' * wait}")
+    _set_paused(load(context, config, overrides), id_, True, wait, timeout)
 
 
 def subscriptions_resume(
@@ -181,13 +175,17 @@ def subscriptions_resume(
     timeout: TimeoutOption = 30,
 ) -> None:
     """Let a paused subscription match again. The deadlines of its silences start again."""
-    settings = load(context, config, overrides)
+    _set_paused(load(context, config, overrides), id_, False, wait, timeout)
+
+
+def _set_paused(settings: Settings, id_: str, paused: bool, wait: bool, timeout: float) -> None:
     _check_id(id_)
     from tocsin.stream.commands.support.kafka import open_client
 
     with open_client(settings) as client:
-        receipt = client.resume(id_, wait=wait, timeout=timeout)
-    print_message(f"resumed {printable(id_)}: {receipt}{'; the job has accepted it' * wait}")
+        receipt = (client.pause if paused else client.resume)(id_, wait=wait, timeout=timeout)
+    done = "paused" if paused else "resumed"
+    print_message(f"{done} {printable(id_)}: {receipt}{'; the job has accepted it' * wait}")
 
 
 def _check_id(id_: str) -> None:

@@ -15,6 +15,7 @@ from tocsin.stream.commands.support.listing import print_table, wants_json
 from tocsin.stream.commands.support.options import (
     ConfigOption,
     JsonLinesOption,
+    LabelFilterOption,
     SetOption,
     load,
     print_message,
@@ -36,9 +37,7 @@ def subscriptions_list(
     context: typer.Context,
     after: Annotated[str | None, typer.Option(metavar="ID", help="Start after this id.")] = None,
     limit: Annotated[int, typer.Option(min=0, metavar="N", help="Size of the page; 0 lists all.")] = 100,
-    label: Annotated[
-        list[str] | None, typer.Option(metavar="NAME=VALUE", help="List only those with this label. Repeatable.")
-    ] = None,
+    label: LabelFilterOption = None,
     json: JsonLinesOption = False,
     config: ConfigOption = None,
     overrides: SetOption = None,

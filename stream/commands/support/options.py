@@ -63,6 +63,9 @@ RecordsOption = Annotated[
     str | None,
     typer.Option(metavar="NAME", help="In a JSON file, the events are the items of this array; may be dotted."),
 ]
+LabelFilterOption = Annotated[
+    list[str] | None, typer.Option(metavar="NAME=VALUE", help="List only those with this label. Repeatable.")
+]
 JsonOption = Annotated[bool, typer.Option("--json", help="Print JSON.")]
 JsonLinesOption = Annotated[
     bool, typer.Option("--json", help="Print JSON lines. This is the default outside a terminal.")

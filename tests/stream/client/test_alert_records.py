@@ -1,9 +1,12 @@
 """Every reader of notifications delivers alerts, in each format and for each ``job.emit``."""
 
+import io
 import json
 from itertools import islice
 
 import msgspec
+import pytest
+from rich.console import Console
 
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import served
@@ -12,7 +15,7 @@ from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, AvroNotificationEncoder, notification_as_json
 from tocsin.schemas.records import AlertDetails
 from tocsin.stream.client.streams import format_alert
-from tocsin.stream.commands.client.listen import _describe_alert
+from tocsin.stream.commands.client.listen import _describe_alert, _matches, _table
 from tocsin.stream.server import policy_schema
 from tocsin.stream.workers.record_headers import copied_headers
 
@@ -57,6 +60,16 @@ def test_an_empty_text_in_a_key_is_not_shown_as_absent():
     assert format_alert(alert) == 'firing a="" b=(absent) c=true,null,1.5,x'
 
 
-def test_listen_shows_the_reference_and_the_incident():
+def test_listen_shows_the_reference():
     assert _describe_alert(AlertDetails({}, "firing", reference={"price": [100]})) == "firing, was price=100"
-    assert _describe_alert(AlertDetails({"a": ["b"]}, "silent", "0f")) == "silent a=b, incident 0f"
+
+
+@pytest.mark.parametrize("width", [80, 119, 120, 200])
+def test_listen_shows_the_whole_incident_id_beside_a_long_key(width):
+    alert = {"key": {"host": ["a" * 300]}, "status": "firing", "incident": "5b0c7e41d2a9f368"}
+    event = {"topic": "e", "partition": 0, "offset": 1, "key": None, "time": "2026-03-01T12:00:00.000Z"}
+    value = {"subscription": "hot-host", "score": 1.0, "rank": 0, "event": event, "labels": {}, "alert": alert}
+    screen = Console(file=io.StringIO(), width=width)
+    screen.print(_table(_matches(json.dumps(value).encode()), "", screen))
+    for text in ("12:00:00", "hot-host", "firing host=a", alert["incident"]):
+        assert text in screen.file.getvalue()
