@@ -16,6 +16,7 @@ from tests.support.browser import chromium, needs_browser
 from tests.support.stream.console import run_command
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import PATIENCE, TOKEN, served
+from tests.support.waiting import wait_for
 from tocsin.stream.client.client import Client
 from tocsin.stream.client.sender import Sender
 from tocsin.stream.kafka.dead_letter_record import Origin
@@ -138,6 +139,9 @@ def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_stat
     expect(page.locator("#live-state")).to_contain_text("live")
     for late in (90, 50, 95):
         api("POST", "/api/events?key=one-partition", {"airport": "SFO", "late": late, "note": MARKUP})
+    wait_for(lambda: api("GET", "/api/firing?subscription=alerting").body["total"], 60, "nothing is firing")
+    expect(page.locator("#firing-note")).to_have_text("not loaded")
+    page.click("#load-firing")
     firing = page.locator("#firing li", has_text="airport=SFO")
     expect(firing).to_contain_text(f"firingalertingairport=SFO note={MARKUP}since")
     listed = run_command("alerts", "firing", "alerting", "--config", str(live[0].folder / "tocsin.toml"))

@@ -1,4 +1,4 @@
-// The open runs and silences.
+// The open runs and silences. They are loaded only on request, because the server must replay the alert log.
 
 import { request } from "./api.js";
 import { byId, element, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, updateList } from "./dom.js";
@@ -10,6 +10,7 @@ const nextLoad = latestOnly();
 let search = "";
 
 export function startFiring() {
+  byId("load-firing").onclick = loadFiring;
   onSearch(byId("firing-query"), (text) => {
     search = text;
     loadFiring();
@@ -17,8 +18,9 @@ export function startFiring() {
 }
 
 /** The search is a label, or else a subscription's id. */
-export async function loadFiring() {
+async function loadFiring() {
   const signal = nextLoad();
+  setText(byId("firing-note"), "loading…");
   const query = new URLSearchParams({ limit: SHOWN, ...(search && { [search.includes("=") ? "label" : "subscription"]: search }) });
   try {
     const { incidents, total, time } = await request("GET", `firing?${query}`, undefined, signal);
@@ -27,7 +29,9 @@ export async function loadFiring() {
     setText(byId("firing-note"), `${total > SHOWN ? `the first ${SHOWN} of ` : ""}${formatNumber(total)} as of ${formatTime(time)}`);
     setNotice(byId("firing-error"), null);
   } catch (error) {
-    if (!signal.aborted) setNotice(byId("firing-error"), error.message);
+    if (signal.aborted) return;
+    setText(byId("firing-note"), "not loaded");
+    setNotice(byId("firing-error"), error.message);
   }
 }
 
