@@ -230,8 +230,8 @@ app.add_typer(
 _add(
     convert_sigma,
     CLIENT_PANEL,
-    "tocsin convert sigma rules > subscriptions.jsonl",
-    "tocsin convert sigma rules --pipeline fields.yml --log-source product=event.module | tocsin index import -",
+    "tocsin convert sigma rules --windows winlogbeat > subscriptions.jsonl",
+    "tocsin convert sigma rules --pipeline fields.yml --log-source product=host.os.type | tocsin index import -",
     name="sigma",
     to=convert,
 )

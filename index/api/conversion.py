@@ -38,7 +38,9 @@ EventInput = Mapping[str, Any] | JsonText
 SubscriptionInput = Subscription | tuple[str, str | Mapping[str, Any]]
 """A subscription, or an id with either a filter or the fields of a JSON subscription record."""
 
-SubscriptionInputs = Iterable[SubscriptionInput] | Mapping[str, str | Mapping[str, Any]] | Table
+SubscriptionInputs = (
+    Iterable[SubscriptionInput | Mapping[str, Any] | str | bytes] | Mapping[str, str | Mapping[str, Any]] | Table
+)
 
 _VALIDATED_AT_ONCE = 1000
 """The garbage collector runs once for this many subscriptions. Otherwise it would rescan the earlier ones often."""

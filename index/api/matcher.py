@@ -196,7 +196,8 @@ class Matcher:
         ----------
         subscriptions
             `Subscription` objects, ``(id, body)`` pairs, or a mapping from id to body. A body is a filter, or a
-            mapping with the fields of a JSON subscription record. Or a table with these fields and ``id`` as columns.
+            mapping with the fields of a JSON subscription record. Or records with these fields and ``id``: mappings,
+            lines of JSON, or the rows of a table.
 
         Raises
         ------

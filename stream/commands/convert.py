@@ -31,6 +31,14 @@ def convert_sigma(
         list[str],
         typer.Argument(metavar="PATH...", help="Sigma files, or folders to search for .yml and .yaml; - for stdin."),
     ],
+    windows: Annotated[
+        str | None,
+        typer.Option(
+            metavar="LAYOUT",
+            help="The layout of Windows events: evtx, winlogbeat, ecs or flat. Ties each Windows rule to its channel "
+            "and event ids, and leaves out the other rules.",
+        ),
+    ] = None,
     pipelines: Annotated[
         list[str] | None,
         typer.Option(
@@ -55,7 +63,7 @@ def convert_sigma(
     from tocsin.schemas.imports.sigma.records import create_rule_set
 
     limits = load(context, config, overrides).limits
-    rules = create_rule_set(pipelines or [], dict(map(_split_log_source, log_source or [])))
+    rules = create_rule_set(pipelines or [], list(map(_split_log_source, log_source or [])), windows)
     from tocsin.schemas.imports.sigma.rule_set import Converted, Skipped
 
     files = list(dict.fromkeys(file for path in paths for file in _find_files(path)))
@@ -77,9 +85,17 @@ def convert_sigma(
             converted += 1
     for place, reason in skipped:
         print_message(printable(f"skipped {place}: {reason}"))
+    for message in rules.warnings():
+        print_message(printable(f"warning: {message}"))
+    if not converted and not skipped and rules.left_out:
+        raise TocsinError("no rule is for these Windows events; pass other rules, or omit --windows")
     if not converted and not skipped:
         raise TocsinError("the input has no Sigma rules; pass .yml files, or a folder that contains some")
-    print_message(f"converted {format_count(converted, 'rule')}" + f", skipped {len(skipped):,}" * bool(skipped))
+    print_message(
+        f"converted {format_count(converted, 'rule')}"
+        + f", left out {rules.left_out:,} for other log sources" * bool(rules.left_out)
+        + f", skipped {len(skipped):,}" * bool(skipped)
+    )
     if skipped:
         raise typer.Exit(FAILURE)
 
@@ -87,7 +103,7 @@ def convert_sigma(
 def _split_log_source(option: str) -> tuple[str, str]:
     part, _, field = option.partition("=")
     if not field:
-        raise typer.BadParameter("write PART=FIELD, such as product=event.module", param_hint="--log-source")
+        raise typer.BadParameter("write PART=FIELD, such as product=host.os.type", param_hint="--log-source")
     return part, field
 
 

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from itertools import islice
+from typing import Final
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And
 from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query
 from tocsin.schemas.imports.parts import expect_weight, next_depth, unsupported_error
+from tocsin.schemas.imports.query_strings.kibana import Token, find_kql
 from tocsin.schemas.imports.query_strings.search import Search
 
 _SPACE: Final = " \t\n\r\u3000"
@@ -41,25 +43,19 @@ _COMPARISON: Final = re.compile(r"([<>]=?)(.+)", re.DOTALL)
 _OPERATORS: Final = {"AND": "AND", "&&": "AND", "OR": "OR", "||": "OR", "NOT": "-", "!": "-"}
 _BOUNDS: Final = {">": "gt", ">=": "ge", "<": "lt", "<=": "le", "{": "gt", "[": "ge", "}": "lt", "]": "le"}
 _EXISTS: Final = "_exists_"
+_MAX_HINTS: Final = 10
+_KQL_NESTED: Final = re.compile(r"\{\s*+[\w@.]++\s*+[:<>]")
 
 
-class _Token(NamedTuple):
-    """A token's kind, which for an operator or a sign is the operator itself, its text and its offset."""
-
-    kind: str
-    text: str
-    start: int
-
-
-def parse_query_string(text: str, search: Search) -> Query | None:
-    """Return the query of a query string, or None if it has no terms.
+def parse_query_string(text: str, search: Search, is_escaped: bool = False) -> Query | None:
+    """Return the query of a query string, or None if it has no terms. An escaped one cannot be meant as KQL.
 
     Raises
     ------
     ValidationError
         ``import.unsupported`` for invalid syntax and for fuzzy terms, or a code of the conversion of a part.
     """
-    return _Parser(text, search).parse() if text.strip(_SPACE) else None
+    return _Parser(text, search).parse(is_escaped) if text.strip(_SPACE) else None
 
 
 def escape_query_string(text: str) -> str:
@@ -74,25 +70,35 @@ class _Parser:
         self._default = search
         self._path = search.texts.path
         self._text = text
-        self._tokens = [*self._scan(), *[_Token("end", "", len(text))] * 3]
+        self._tokens = [*self._scan(), *[Token("end", "", len(text))] * 3]
         self._next = 0
 
-    def parse(self) -> Query | None:
-        query = self._group(self._default, 0)
-        if self._peek().kind != "end":
-            raise self._error(self._peek(), "has no ( before it; remove it, or escape it with a backslash")
-        self._check_lower_case_operators()
+    def parse(self, is_escaped: bool) -> Query | None:
+        found = () if is_escaped else islice(find_kql(self._text, self._tokens), _MAX_HINTS)
+        hints = [self._error(*one).message for one in found]
+        try:
+            query = self._group(self._default, 0)
+            if self._peek().kind != "end":
+                raise self._error(self._peek(), "has no ( before it; remove it, or escape it with a backslash")
+        except ValidationError as error:
+            if hints and type(error) is ValidationError:
+                raise ValidationError(error.code, f"{error.message}; also, {hints[0]}", error.path) from None
+            raise
+        for hint in hints:
+            self._default.texts.context.note_ambiguity(hint, self._path)
         return query
 
-    def _scan(self) -> Iterator[_Token]:
+    def _scan(self) -> Iterator[Token]:
         position = 0
         while position < len(self._text):
             found = _TOKEN.match(self._text, position)
             if found and found["range"]:
                 found = _RANGE.match(self._text, position)
+            if found is None and _KQL_NESTED.match(self._text, position):
+                raise self._error(Token("", "{", position), "is Kibana's KQL for an array; use the query nested")
             if found is None:
                 raise self._error(
-                    _Token("", self._text[position], position),
+                    Token("", self._text[position], position),
                     'does not begin a complete "phrase", /expression/, [low TO high] or ^2; escape it with a backslash',
                 )
             kind = found.lastgroup or "range"
@@ -103,7 +109,7 @@ class _Parser:
                 is_prefix = text[-1] == "*" and _PLAIN.fullmatch(text[:-1])
                 kind = "prefix" if is_prefix else "*" if text == "*" else "wildcard"
             if kind != "space":
-                yield _Token(kind, text, position)
+                yield Token(kind, text, position)
             position = found.end()
 
     def _group(self, search: Search, depth: int) -> Query | None:
@@ -153,7 +159,7 @@ class _Parser:
             query = self._group(search, depth)
             if self._take().kind != ")":
                 raise self._error(token, "is not closed; add ), or escape it with a backslash")
-        suffixes: dict[str, _Token] = {}
+        suffixes: dict[str, Token] = {}
         allowed = ("boost",) if token.kind in ("(", "range") else ("boost", "tilde")
         while (kind := self._peek().kind) in allowed and kind not in suffixes:
             suffixes[kind] = self._take()
@@ -163,7 +169,7 @@ class _Parser:
             return query
         return search.boost(query, expect_weight(float(suffixes["boost"].text), self._path))
 
-    def _term(self, token: _Token, tilde: _Token | None, search: Search) -> Query | None:
+    def _term(self, token: Token, tilde: Token | None, search: Search) -> Query | None:
         if _EXISTS in search.names and token.kind not in ("term", "phrase"):
             raise self._error(token, rf"is not a field name; write {_EXISTS}:user.name or {_EXISTS}:user.\*")
         match token.kind:
@@ -200,7 +206,7 @@ class _Parser:
                 return search.range({"ge": text, "le": text})
         return search.text(text)
 
-    def _range(self, token: _Token, search: Search) -> Query | None:
+    def _range(self, token: Token, search: Search) -> Query | None:
         found = _RANGE.fullmatch(token.text)
         assert found is not None
         bounds = {}
@@ -211,7 +217,7 @@ class _Parser:
                 bounds[_BOUNDS[bracket]] = bound
         return search.range(bounds)
 
-    def _unescape(self, token: _Token) -> str:
+    def _unescape(self, token: Token) -> str:
         def resolve(found: re.Match[str]) -> str:
             if found[1] in ("u", ""):
                 raise self._error(token, "has an incomplete escape; double a literal backslash")
@@ -220,20 +226,13 @@ class _Parser:
         text = _ESCAPE.sub(resolve, token.text)
         return text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")  # joins escaped surrogate pairs
 
-    def _check_lower_case_operators(self) -> None:
-        """Warn about Kibana's own query language, in which operators can be in lower case."""
-        for token, name, colon in zip(self._tokens, self._tokens[1:], self._tokens[2:], strict=False):
-            if token.kind == "term" and token.text in ("and", "or", "not") and (name.kind, colon.kind) == ("term", ":"):
-                problem = self._error(token, f"is searched for as a word; write the operator as {token.text.upper()}")
-                self._default.texts.context.note_ambiguity(problem.message, self._path)
-
-    def _peek(self, ahead: int = 0) -> _Token:
+    def _peek(self, ahead: int = 0) -> Token:
         return self._tokens[min(self._next + ahead, len(self._tokens) - 1)]
 
-    def _take(self) -> _Token:
+    def _take(self) -> Token:
         self._next += 1
         return self._peek(-1)
 
-    def _error(self, token: _Token, problem: str) -> ValidationError:
+    def _error(self, token: Token, problem: str) -> ValidationError:
         subject = "the end" if token.kind == "end" else f"{token.text!r:.40} at character {token.start + 1:,}"
         return unsupported_error(f"{subject} of the query string {problem}", self._path)

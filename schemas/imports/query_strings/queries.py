@@ -30,10 +30,11 @@ Options = dict[str, Any]
 
 def _query_string(options: Options, path: str, context: Context, depth: int) -> Expression:
     text = as_text(expect_scalar(options.get("query"), path))
-    text = escape_query_string(text) if get_flag(options, "escape", path) else text
+    is_escaped = get_flag(options, "escape", path)
+    text = escape_query_string(text) if is_escaped else text
     search = _read_search(options, "default_operator", path, context)
     search = replace(search, slop=get_slop(options, "phrase_slop", path))
-    return _finish(parse_query_string(text, search), options, search)
+    return _finish(parse_query_string(text, search, is_escaped), options, search)
 
 
 def _simple_query_string(options: Options, path: str, context: Context, depth: int) -> Expression:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from functools import cache
+from itertools import product
 from typing import Any, Final
 
 from sigma import conditions, types
@@ -34,9 +36,10 @@ from tocsin.schemas.expression import (
 )
 from tocsin.schemas.filters.like import literal_glob
 from tocsin.schemas.imports.bool_values import as_text, unquote_exactly
-from tocsin.schemas.imports.parts import combine, next_depth, unsupported_error
+from tocsin.schemas.imports.parts import next_depth, unsupported_error
+from tocsin.schemas.imports.sigma.conditions import Part, join, parse_condition
+from tocsin.schemas.imports.sigma.fields import Fields
 from tocsin.schemas.imports.sigma.modifiers import ANY_FIELD_NAME
-from tocsin.schemas.values import distinct_values
 
 _ANY_FIELD: Final = Derive(FIELDS, "")
 _ANY_TEXT: Final = types.SpecialChars.WILDCARD_MULTI
@@ -50,7 +53,7 @@ _RELATIONS: Final[dict[tuple[bool, bool], Relation]] = {
 }
 
 
-def convert_detection(rule: SigmaRule) -> Expression:
+def convert_detection(rule: SigmaRule, fields: Fields) -> Expression:
     """Return the tree, not yet validated, that is true if one of the rule's conditions is.
 
     Raises
@@ -58,51 +61,48 @@ def convert_detection(rule: SigmaRule) -> Expression:
     ValidationError
         ``import.unsupported`` or ``expression.too_deep``.
     sigma.exceptions.SigmaError
-        A condition is invalid.
+        A selection is invalid.
     """
-    expression = _convert(conditions.ConditionOR([one.parsed for one in rule.detection.parsed_condition]), 0)
+    detection = rule.detection
+    selections = {str(name): selection for name, selection in detection.detections.items()}
+
+    @cache
+    def convert(name: str) -> Part:
+        return _convert(selections[name].postprocess(detection), fields, 0)
+
+    expression = join(Or, [parse_condition(one.condition, selections, convert) for one in detection.parsed_condition])
     if expression is None:
         raise unsupported_error("the pipeline removed every condition; exclude the rule, or change the pipeline", "")
     return expression
 
 
-def equals_text(attribute: Attribute, text: str) -> Expression:
-    """Return the test for a text in any case, and for the number or boolean that it spells."""
-    return _join(Or, list(_equal(attribute, text, True)))
+def equals_any(attributes: Sequence[Attribute], texts: Sequence[str]) -> Expression:
+    """Return the test that an attribute has one of the texts in any case, or the number or boolean that it spells."""
+    return join(Or, [test for one in attributes for text in texts for test in _equal(one, text, True)]) or Or(())
 
 
-def _convert(node: Any, depth: int) -> Expression | None:
-    """Convert a node of a condition. None stands for a part that a pipeline has removed."""
+def matches_empty_event(expression: Expression) -> bool:
+    """Return whether a converted rule is true for an event without fields."""
+    match expression:
+        case And(args):
+            return all(map(matches_empty_event, args))
+        case Or(args):
+            return any(map(matches_empty_event, args))
+        case Not(arg):
+            return not matches_empty_event(arg)
+    return isinstance(expression, NotExists | NotIn)
+
+
+def _convert(node: Any, fields: Fields, depth: int) -> Part:
+    """Convert a node of a selection."""
     if isinstance(node, conditions.ConditionFieldEqualsValueExpression):
-        return _join(Or, list(_tests(node.field, node.value)))
+        return join(Or, list(_tests(node.field, node.value, fields)))
     if isinstance(node, conditions.ConditionValueExpression):
-        return _join(Or, list(_keyword_tests(node.value)))
+        return join(Or, list(_keyword_tests(node.value)))
     depth = next_depth(depth, "")
-    args = [arg for child in getattr(node, "args", ()) if (arg := _convert(child, depth)) is not None]
-    if not args:
-        return None
-    if isinstance(node, conditions.ConditionNOT):
-        return Not(args[0])
-    return _join(And if isinstance(node, conditions.ConditionAND) else Or, args)
-
-
-def _join(connective: type[And | Or], args: list[Expression]) -> Expression:
-    """Flatten a connective. In an OR, the lists of values or of networks of one attribute become one list."""
-    flat = [inner for arg in args for inner in (arg.args if isinstance(arg, connective) else (arg,))]
-    groups: dict[object, list[Any]] = {}
-    for place, arg in enumerate(flat):
-        key = (type(arg), arg.attribute) if connective is Or and isinstance(arg, In | Cidr) else place
-        groups.setdefault(key, []).append(arg)
-    return combine(connective, list(map(_merge_lists, groups.values())))
-
-
-def _merge_lists(group: list[Any]) -> Expression:
-    first: Expression = group[0]
-    if isinstance(first, In):
-        return In(first.attribute, distinct_values(value for leaf in group for value in leaf.values))
-    if isinstance(first, Cidr):
-        return Cidr(first.attribute, tuple(dict.fromkeys(network for leaf in group for network in leaf.networks)))
-    return first
+    parts = [_convert(child, fields, depth) for child in getattr(node, "args", ())]
+    part = join(And if isinstance(node, conditions.ConditionAND) else Or, parts)
+    return Not(part) if part is not None and isinstance(node, conditions.ConditionNOT) else part
 
 
 def _keyword_tests(value: types.SigmaType) -> Iterator[Expression]:
@@ -122,24 +122,36 @@ def _keyword_tests(value: types.SigmaType) -> Iterator[Expression]:
         raise unsupported_error("a keyword must be a text, a number, a regular expression or a network", "")
 
 
-def _tests(field: str, value: types.SigmaType) -> Iterator[Expression]:
+def _tests(field: str, value: types.SigmaType, fields: Fields) -> Iterator[Part]:
     """Yield the alternatives for a field and a value."""
+    attributes = [_ANY_FIELD] if field == ANY_FIELD_NAME else fields.locate(field)
     match value:
         case types.SigmaExpansion():
             for one in value.values:
-                yield from _tests(field, one)
+                yield from _tests(field, one, fields)
         case types.SigmaNull():
-            yield And((NotExists(field), NotExists(Derive(FIELDS, field))))
+            below = [Derive(FIELDS, name) for name in attributes if isinstance(name, str)]
+            yield join(And, [NotExists(attribute) for attribute in (*attributes, *below)])
         case types.SigmaExists():
-            present = Or((Exists(field), ExplicitNull(field), IsObject(field)))
+            present = join(Or, list(map(_is_present, attributes))) or Or(())
             yield present if value.exists else Not(present)
         case types.SigmaFieldReference():
             relation = _RELATIONS[value.starts_with, value.ends_with]
-            yield Compare(Derive("lower", field), relation, Derive("lower", value.field))
-            if relation == "eq":  # for numbers and booleans
-                yield Compare(field, relation, value.field)
+            for left, right in product(attributes, fields.locate(value.field)):
+                yield Compare(Derive("lower", left), relation, Derive("lower", right))
+                if relation == "eq":  # for numbers and booleans
+                    yield Compare(left, relation, right)
         case _:
-            yield from _value_tests(_ANY_FIELD if field == ANY_FIELD_NAME else field, value)
+            if translated := fields.translate(field, value):
+                yield from _equal(*translated, True)
+            for attribute in attributes:
+                yield from _value_tests(attribute, value)
+
+
+def _is_present(attribute: Attribute) -> Expression:
+    if isinstance(attribute, str):
+        return Or((Exists(attribute), ExplicitNull(attribute), IsObject(attribute)))
+    return Exists(attribute)
 
 
 def _value_tests(attribute: Attribute, value: types.SigmaType) -> Iterator[Expression]:

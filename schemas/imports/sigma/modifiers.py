@@ -37,7 +37,7 @@ def apply_pipeline(pipeline: ProcessingPipeline, rule: SigmaRule) -> None:
         ``import.unsupported``.
     """
     keywords = []
-    for parent, place, item in list(_items(rule.detection.detections.values())):
+    for parent, place, item in list(iterate_items(rule.detection.detections.values())):
         if item.field is None and _anchor(item) and modifiers.SigmaFieldReferenceModifier not in item.modifiers:
             keywords.append(item.modifiers)  # the copies that a pipeline makes of an item share this list
         if item.negated:
@@ -45,7 +45,7 @@ def apply_pipeline(pipeline: ProcessingPipeline, rule: SigmaRule) -> None:
             parent.detection_items[place] = _Negation([item])
     pipeline.apply(rule)
     anchored = set(map(id, keywords))
-    for _, _, item in _items(rule.detection.detections.values()):
+    for _, _, item in iterate_items(rule.detection.detections.values()):
         if not item.value and set(item.modifiers) - {modifiers.SigmaNegateModifier}:
             raise unsupported_error(f"the list for {item.field or 'keywords'!r:.60} is empty; add a value", "")
         if id(item.modifiers) in anchored:
@@ -57,11 +57,12 @@ def apply_pipeline(pipeline: ProcessingPipeline, rule: SigmaRule) -> None:
         item.value = [_restore(value, item) for value in item.value]
 
 
-def _items(detections: Iterable[SigmaDetection]) -> Iterator[tuple[SigmaDetection, int, SigmaDetectionItem]]:
+def iterate_items(detections: Iterable[SigmaDetection]) -> Iterator[tuple[SigmaDetection, int, SigmaDetectionItem]]:
+    """Yield each test of a field or of keywords, with its parent and its place there."""
     for detection in detections:
         for place, item in enumerate(detection.detection_items):
             if isinstance(item, SigmaDetection):
-                yield from _items([item])
+                yield from iterate_items([item])
             else:
                 yield detection, place, item
 

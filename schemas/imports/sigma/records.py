@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Mapping, Sequence
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from tocsin._distribution import install_command
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning
 from tocsin.schemas.imports.parts import LOG_SOURCE_PARTS, unsupported_error
 
 if TYPE_CHECKING:
     from tocsin.schemas.imports.sigma.rule_set import RuleSet
 
+_WINDOWS_PIPELINES: Final = ("sysmon", "windows", "elasticsearch")
+
 
 def from_sigma(
-    text: str, pipelines: Sequence[str] = (), log_source: Mapping[str, str] | None = None
+    text: str, pipelines: Sequence[str] = (), log_source: Mapping[str, str] | None = None, windows: str | None = None
 ) -> dict[str, dict[str, Any]]:
     """Convert Sigma rules to subscription records by id, as `tocsin.Matcher.add_many` takes them.
 
@@ -28,6 +32,9 @@ def from_sigma(
     log_source
         The event field that must equal a rule's ``product``, ``category`` or ``service``, by that name. By default, a
         rule applies to every event.
+    windows
+        The layout of Windows events: ``evtx``, ``winlogbeat``, ``ecs`` or ``flat``. Each Windows rule is then tied to
+        its channel and event ids, and the other rules are left out.
 
     Raises
     ------
@@ -35,8 +42,14 @@ def from_sigma(
         ``import.unsupported`` for the first rule that is invalid or cannot be converted.
     TocsinError
         As `create_rule_set`.
+
+    Warns
+    -----
+    AmbiguousQueryWarning
+        For rules that apply to every event, have an unknown channel or have a flawed description.
     """
-    rules = create_rule_set([pipelines] if isinstance(pipelines, str) else pipelines, log_source or {})
+    pipelines = [pipelines] if isinstance(pipelines, str) else pipelines
+    rules = create_rule_set(pipelines, list((log_source or {}).items()), windows)
     from tocsin.schemas.imports.sigma.rule_set import Skipped
 
     rules.add("text", text)
@@ -45,22 +58,36 @@ def from_sigma(
         if isinstance(result, Skipped):
             raise unsupported_error(result.reason, result.place)
         records[result.id] = result.record
+    for message in rules.warnings():
+        warnings.warn(message, AmbiguousQueryWarning, stacklevel=2)
     return records
 
 
-def create_rule_set(pipelines: Sequence[str], log_source: Mapping[str, str]) -> RuleSet:
-    """Return an empty rule set; the parameters are those of `from_sigma`.
+def create_rule_set(pipelines: Sequence[str], log_source: Sequence[tuple[str, str]], windows: str | None) -> RuleSet:
+    """Return an empty rule set; the parameters are those of `from_sigma`, with ``log_source`` as pairs.
 
     Raises
     ------
     TocsinError
-        pySigma is not installed, a pipeline cannot be loaded, or ``log_source`` has an unknown key.
+        A package is missing, a pipeline cannot be loaded, or a part of a log source or the layout is unknown.
     """
-    for part in log_source:
+    for part, _ in log_source:
         if part not in LOG_SOURCE_PARTS:
             raise TocsinError(f"a log source has no {part!r:.40}; expected one of: {', '.join(LOG_SOURCE_PARTS)}")
     if find_spec("sigma") is None or find_spec("sigma.collection") is None:
-        raise TocsinError(f"converting Sigma rules needs pySigma; install it with: {install_command('sigma')}")
+        extra = "sigma" if windows is None else "sigma-windows"
+        raise TocsinError(f"converting Sigma rules needs pySigma; install it with: {install_command(extra)}")
     from tocsin.schemas.imports.sigma.rule_set import RuleSet
 
-    return RuleSet(pipelines, log_source)
+    if windows is None:
+        return RuleSet(pipelines, log_source)
+    if not all(find_spec(f"sigma.pipelines.{name}") for name in _WINDOWS_PIPELINES):
+        raise TocsinError(
+            "rules for Windows events need pySigma's published pipelines, which require pySigma 1.5; install them "
+            f"with: {install_command('sigma-windows')}"
+        )
+    from tocsin.schemas.imports.sigma.windows import LAYOUTS
+
+    if windows not in LAYOUTS:
+        raise TocsinError(f"Windows events have no layout {windows!r:.40}; expected one of: {', '.join(LAYOUTS)}")
+    return RuleSet(pipelines, log_source, LAYOUTS[windows])

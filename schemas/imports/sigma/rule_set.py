@@ -2,28 +2,40 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from copy import deepcopy
+from itertools import filterfalse
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sigma.correlations import SigmaCorrelationRule, SigmaRuleReference
-from sigma.exceptions import SigmaError
 from sigma.filters import SigmaFilter
-from sigma.modifiers import reverse_modifier_mapping
-from sigma.plugins import InstalledSigmaPlugins
-from sigma.processing.pipeline import ProcessingPipeline
 from sigma.rule import SigmaRule
 
-from tocsin.schemas.errors import TocsinError
-from tocsin.schemas.expression import And, Expression
+from tocsin.schemas.expression import And, Expression, Or
 from tocsin.schemas.filters.printer import format_filter
-from tocsin.schemas.imports.parts import LOG_SOURCE_PARTS, combine, unsupported_error
+from tocsin.schemas.imports.parts import LOG_SOURCE_PARTS, unsupported_error
+from tocsin.schemas.imports.sigma import descriptions
+from tocsin.schemas.imports.sigma.conditions import join
 from tocsin.schemas.imports.sigma.correlations import convert_correlation
-from tocsin.schemas.imports.sigma.detections import convert_detection, equals_text
-from tocsin.schemas.imports.sigma.documents import parse_documents, read_documents
+from tocsin.schemas.imports.sigma.detections import convert_detection, equals_any, matches_empty_event
+from tocsin.schemas.imports.sigma.documents import describe_error, parse_documents, read_documents
+from tocsin.schemas.imports.sigma.fields import Fields
 from tocsin.schemas.imports.sigma.modifiers import apply_pipeline
+from tocsin.schemas.imports.sigma.pipelines import load_pipelines
+
+if TYPE_CHECKING:
+    from tocsin.schemas.imports.sigma.windows import WindowsFields
 
 Rule = SigmaRule | SigmaCorrelationRule
+
+_UNTIED = (
+    "no log source restricts the rule, so it applies to every event, and only under its own field names; pass "
+    "--windows for Windows events, or else --log-source or a pipeline"
+)
+_ALWAYS = "the rule matches an event without any of its fields, and so nearly every event; tie it to its log source"
+_NAMED_RULES = 3
+"""A warning names this many of the rules that it concerns."""
 
 
 class Converted(NamedTuple):
@@ -41,6 +53,14 @@ class Skipped(NamedTuple):
     reason: str
 
 
+class _Detection(NamedTuple):
+    """The condition of a rule, the layout of its fields, and the warnings about it."""
+
+    expression: Expression
+    fields: Fields
+    warnings: list[str]
+
+
 class RuleSet:
     """Collects Sigma files, and then converts them.
 
@@ -49,7 +69,14 @@ class RuleSet:
     pipelines
         The names of installed pySigma pipelines, or the paths of pipeline files.
     log_source
-        The event field that must equal a rule's ``product``, ``category`` or ``service``, by that name.
+        Pairs of ``product``, ``category`` or ``service`` and an event field that must equal this part of a rule.
+    windows
+        The layout of Windows events. With one, the rules of other products are left out.
+
+    Attributes
+    ----------
+    left_out
+        The number of rules that `convert` has left out, because they are for other products or unknown channels.
 
     Raises
     ------
@@ -57,16 +84,24 @@ class RuleSet:
         A pipeline cannot be loaded.
     """
 
-    def __init__(self, pipelines: Sequence[str], log_source: Mapping[str, str]) -> None:
-        self._pipeline = _load_pipelines(pipelines)
+    def __init__(
+        self,
+        pipelines: Sequence[str],
+        log_source: Sequence[tuple[str, str]],
+        windows: Callable[[SigmaRule], WindowsFields] | None = None,
+    ) -> None:
+        self.left_out = 0
+        self._pipeline = load_pipelines(pipelines)
         self._log_source = log_source
+        self._windows = windows
         self._rules: list[tuple[str, Rule]] = []
         self._filters: list[tuple[str, SigmaFilter]] = []
         self._invalid_filters: list[tuple[str, dict[str, Any]]] = []
         self._correlations: list[Any] = []
         self._skipped: list[Skipped] = []
         self._named: dict[str, Rule] = {}
-        self._texts: dict[int, str | Skipped] = {}
+        self._detections: dict[int, _Detection | Skipped | None] = {}
+        self._warnings: dict[str, list[str]] = {}
 
     def __len__(self) -> int:
         return len(self._rules) + len(self._skipped)
@@ -81,23 +116,25 @@ class RuleSet:
             filters = [one for one in documents if "filter" in one and not one.keys() & {"correlation", "action"}]
             found = parse_documents(documents)
         except Exception as error:
-            self._skipped.append(Skipped(name, _describe(error)))
+            self._skipped.append(Skipped(name, describe_error(error)))
             self._invalid_filters += [(name, one) for one in filters]
             return
-        self._invalid_filters += [(name, one) for one, part in zip(filters, found.filters, strict=False) if part.errors]
         parts: list[Rule | SigmaFilter] = [*found.rules, *found.filters]
         of_parts = {id(error) for part in parts for error in part.errors}
-        self._skipped += [Skipped(name, _describe(error)) for error in found.errors if id(error) not in of_parts]
+        self._skipped += [Skipped(name, describe_error(error)) for error in found.errors if id(error) not in of_parts]
         for part in parts:
+            descriptions.excuse_missing_title(part)
             place = f"{name}: {part.title!s:.80}" if part.title else name
-            if part.errors:
-                self._skipped.append(Skipped(place, _describe(part.errors[0])))
+            if part.errors and not self._is_foreign(part):
+                self._skipped.append(Skipped(place, describe_error(part.errors[0])))
             elif isinstance(part, SigmaFilter):
                 self._filters.append((place, part))
+                self._note_flaws(place, part)
             else:
                 self._rules.append((place, part))
-                for reference in filter(None, (part.id, part.name)):
+                for reference in filter(None, (descriptions.read_id(part), part.name)):
                     self._named.setdefault(str(reference), part)
+        self._invalid_filters += [(name, one) for one, part in zip(filters, found.filters, strict=False) if part.errors]
 
     def convert(self) -> Iterator[Converted | Skipped]:
         """Convert the rules in their order. One that only serves a correlation has no subscription of its own."""
@@ -114,16 +151,38 @@ class RuleSet:
         for place, rule in self._rules:
             if id(rule) in hidden:
                 continue
-            id_ = str(rule.id or rule.name or rule.title)
+            id_ = str(descriptions.read_id(rule) or rule.name or rule.title)
             try:
-                if id_ in places:
+                record = self._record(place, rule)
+                if record is not None and id_ in places:
                     raise unsupported_error(f"its id is also that of {places[id_]}; give each rule its own", "")
-                record = self._record(rule)
             except Exception as error:
-                yield Skipped(place, _describe(error))
-            else:
+                yield Skipped(place, describe_error(error))
+                continue
+            if record is not None:
                 places[id_] = place
+                self._note_flaws(place, rule)
                 yield Converted(place, id_, record)
+
+    def warnings(self) -> Iterator[str]:
+        """After `convert`, yield one message for each kind of problem, with the first rules that have it."""
+        for problem, places in self._warnings.items():
+            more = len(places) - _NAMED_RULES
+            yield f"{problem} ({'; '.join(places[:_NAMED_RULES])}{f'; and {more:,} more' * (more > 0)})"
+
+    def _warn(self, place: str, problem: str) -> None:
+        self._warnings.setdefault(problem, []).append(place)
+
+    def _note_flaws(self, place: str, part: Rule | SigmaFilter) -> None:
+        for field, flaw in descriptions.read_flaws(part).items():
+            self._warn(f"{place}: {flaw.reason}", f"the field {field} is invalid, which does not affect the detection")
+
+    def _is_foreign(self, part: Rule | SigmaFilter) -> bool:
+        """Return whether a rule is for another product than the events. One with an invalid log source is not."""
+        if self._windows is None or not isinstance(part, SigmaRule):
+            return False
+        parts = [getattr(part.logsource, name) for name in LOG_SOURCE_PARTS]
+        return any(parts) and str(part.logsource.product).lower() != "windows"
 
     def _link(self, one: SigmaFilter) -> Iterator[str]:
         """Resolve the references of a filter, and yield a problem for each one that has no effect."""
@@ -136,7 +195,8 @@ class RuleSet:
             elif found.logsource not in one.logsource:
                 yield f"the rule {name!r:.60} that it refers to has another logsource; give both the same"
             elif name not in (found.name, str(found.id)):
-                one.filter.rules.append(SigmaRuleReference(str(found.id or found.name)))
+                found.name = found.name or descriptions.read_id(found)
+                one.filter.rules.append(SigmaRuleReference(found.name))
 
     def _is_meant_for(self, document: dict[str, Any], rule: SigmaRule) -> bool:
         """Return whether an invalid filter may be meant for a rule."""
@@ -149,44 +209,83 @@ class RuleSet:
     def _find(self, name: str) -> Rule | None:
         return self._named.get(name) or self._named.get(name.lower())
 
-    def _record(self, rule: Rule) -> dict[str, Any]:
-        if isinstance(rule, SigmaRule):
-            return {"filter": self._filter_text(rule), "labels": _labels(rule)}
+    def _record(self, place: str, rule: Rule) -> dict[str, Any] | None:
+        """Return the record of a rule, or None if it is for other events."""
+        sources = {"": rule} if isinstance(rule, SigmaRule) else self._resolve(rule)
+        detections = {name: found for name, one in sources.items() if (found := self._detection(one)) is not None}
+        if sources and not detections:
+            self.left_out += 1
+            for one in filterfalse(self._is_foreign, sources.values()):
+                self._warn(place, _describe_channel(one))
+            return None
+        policy = {}
+        if isinstance(rule, SigmaCorrelationRule):
+            self._pipeline.apply(rule)
+            policy["alert"] = convert_correlation(rule, {name: one.fields for name, one in detections.items()})
+        text = format_filter(join(Or, [one.expression for one in detections.values()]) or Or(()))
+        for problem in dict.fromkeys(problem for one in detections.values() for problem in one.warnings):
+            self._warn(place, problem)
+        return {"filter": text, **policy, "labels": descriptions.read_labels(rule)}
+
+    def _resolve(self, rule: SigmaCorrelationRule) -> dict[str, SigmaRule]:
+        """Link a correlation to its rules, and return them by their references."""
         rule.referenced_rules = rule.rules or []
-        counted = []
+        counted = {}
         for reference in rule.referenced_rules:
-            found = self._find(str(reference.reference))
+            name = str(reference.reference)
+            found = self._find(name)
             if not isinstance(found, SigmaRule):
-                raise unsupported_error(_describe_reference(str(reference.reference), found), "")
-            reference.rule = found
-            counted.append(self._filter_text(found))
-        self._pipeline.apply(rule)
-        policy = convert_correlation(rule)
-        return {"filter": counted[0], "alert": policy, "labels": _labels(rule)}
+                raise unsupported_error(_describe_reference(name, found), "")
+            reference.rule = counted[name] = found
+        return counted
 
-    def _filter_text(self, rule: SigmaRule) -> str:
-        """Return the filter of a rule. Filters and pipelines change the rule, so they must be applied only once."""
-        if id(rule) not in self._texts:
+    def _detection(self, rule: SigmaRule) -> _Detection | None:
+        """Convert a rule's detection. Filters and pipelines change the rule, so they must be applied only once."""
+        if id(rule) not in self._detections:
             try:
-                self._texts[id(rule)] = format_filter(self._expression(rule))
+                self._detections[id(rule)] = None if self._is_foreign(rule) else self._convert(rule)
             except Exception as error:
-                self._texts[id(rule)] = Skipped("", _describe(error))
-        text = self._texts[id(rule)]
-        if isinstance(text, Skipped):
-            raise unsupported_error(text.reason, "")
-        return text
+                self._detections[id(rule)] = Skipped("", describe_error(error))
+        found = self._detections[id(rule)]
+        if isinstance(found, Skipped):
+            raise unsupported_error(found.reason, "")
+        return found
 
-    def _expression(self, rule: SigmaRule) -> Expression:
-        sources = {field: getattr(rule.logsource, name) for name, field in self._log_source.items()}
-        tests = [equals_text(field, source) for field, source in sources.items() if source]
+    def _convert(self, rule: SigmaRule) -> _Detection | None:
+        sources = dict.fromkeys((field, getattr(rule.logsource, part)) for part, field in self._log_source)
+        required = [(field, source) for field, source in sources if source]
+        tests = [equals_any([field], [source]) for field, source in required]
+        self._apply_filters(rule)
+        selections = len(rule.detection.detections)
+        apply_pipeline(self._pipeline, rule)
+        fields = Fields()
+        if self._windows is not None:
+            fields = windows = self._windows(rule)
+            if (tie := windows.tie()) is None:
+                return None
+            tests += tie
+        expression = join(And, [*tests, convert_detection(rule, fields)]) or And(())
+        warnings = [
+            f"the rule needs several parts of its log source in the field {field!r:.60}, so only a list can match"
+            for field, count in Counter(field for field, _ in required).items()
+            if count > 1
+        ]
+        if not tests and len(rule.detection.detections) == selections:  # a pipeline adds a selection for each test
+            warnings.append(_UNTIED)
+        if matches_empty_event(expression):
+            warnings.append(_ALWAYS)
+        return _Detection(expression, fields, warnings)
+
+    def _apply_filters(self, rule: SigmaRule) -> None:
         for name, document in self._invalid_filters:
             if self._is_meant_for(document, rule):
                 raise unsupported_error(f"its filter in {name} is invalid; correct or remove the filter", "")
+        own = set(rule.detection.detections)
         for _, one in self._filters:
             one.apply_on_rule(rule)
-        apply_pipeline(self._pipeline, rule)
-        detection = convert_detection(rule)
-        return combine(And, [*tests, *(detection.args if isinstance(detection, And) else (detection,))])
+        selections = rule.detection.detections
+        for name in selections.keys() - own:  # pySigma 1.5 shares them, and a pipeline would change them for each rule
+            selections[name] = deepcopy(selections[name])
 
 
 def _references(section: Any) -> list[str]:
@@ -200,34 +299,6 @@ def _describe_reference(name: str, found: Rule | None) -> str:
     return f"the rule {name!r:.60} that it refers to {problem}"
 
 
-def _labels(rule: Rule) -> dict[str, str]:
-    level = rule.level.name.lower() if rule.level else None
-    tags = ",".join(map(str, rule.tags))
-    labels = {"id": rule.id, "title": rule.title, "level": level, "tags": tags, "author": rule.author}
-    return {name: str(label) for name, label in labels.items() if label}
-
-
-def _load_pipelines(names: Sequence[str]) -> ProcessingPipeline:
-    if not names:
-        return ProcessingPipeline()
-    plugins = InstalledSigmaPlugins.autodiscover(include_backends=False, include_validators=False)
-    try:
-        return plugins.get_pipeline_resolver().resolve(list(names))
-    except Exception as error:
-        raise TocsinError(
-            f"cannot load the pipelines: {_describe(error)}; pass a pipeline file, or the name of an installed "
-            f"pipeline ({', '.join(sorted(plugins.pipelines)) or 'there is none'})"
-        ) from error
-
-
-def _describe(error: Exception) -> str:
-    """Return an error's message on one line."""
-    if isinstance(error, TocsinError):
-        return str(getattr(error, "message", error))
-    message = f"{' '.join(str(error).split()):.300}"
-    if unsuited := re.match(r"Modifier (\w+) incompatible", message):
-        return (
-            f"the modifier {reverse_modifier_mapping.get(unsuited[1], unsuited[1])} does not suit its value or the "
-            "modifiers before it; change the value, or remove or reorder the modifiers"
-        )
-    return message if isinstance(error, SigmaError) else f"it is not valid Sigma: {message}"
+def _describe_channel(rule: SigmaRule) -> str:
+    source = rule.logsource.service or rule.logsource.category
+    return f"left out, as no channel is known for the log source {source!r:.60}; add a test of Channel with a pipeline"

@@ -11,6 +11,7 @@ from sigma.exceptions import SigmaModifierError
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.imports.bool_values import as_text
+from tocsin.schemas.imports.sigma.value_modifiers import REPLACEMENTS
 from tocsin.schemas.values import INT64_MAX, INT64_MIN
 
 NUMERAL: Final = re.compile(r"[-+]?(?:0|[1-9][0-9]{0,99})(?:\.[0-9]+(?:[eE][-+][0-9]{1,2})?)?|0x[0-9a-fA-F]{1,64}")
@@ -21,6 +22,10 @@ _SYNONYMS: Final = {"utf16le": "wide"}
 _OF_ANY_TYPE: Final = {"all", "neq"}
 _OF_NUMBERS: Final = {"gt", "gte", "lt", "lte", "minute", "hour", "day", "week", "month", "year"}
 _WIDENING: Final = {"wide", "utf16", "utf16be", "base64"}
+_DASH: Final = re.compile(r"\B[-/]\b")
+_MAX_DASHES: Final = 3
+"""Each dash has five spellings under windash."""
+
 _FLAGS: Final = {"yes": True, "on": True, "no": False, "off": False}
 
 
@@ -78,7 +83,7 @@ def respell(found: Any) -> Any:
         field, *modifiers = str(key).split("|")
         modifiers = sorted((_SYNONYMS.get(name, name) for name in modifiers), key=lambda name: name == "cased")
         values = [_typed(one, field, set(modifiers)) for one in (written if isinstance(written, list) else [written])]
-        name = "|".join([field, *modifiers])
+        name = "|".join([field, *(REPLACEMENTS.get(name, name) for name in modifiers)])
         if problem := _find_problem(modifiers, [value for value in values if isinstance(value, str)]):
             name = _InvalidKey(f"{key!r:.60}: {problem}")
         respelled[_RepeatedKey(name) if name in respelled else name] = values
@@ -108,9 +113,12 @@ def _find_problem(modifiers: list[str], texts: list[str]) -> str | None:
         return "the values of a placeholder cannot be encoded; list them in the rule, without expand"
     if {"fieldref", "cased"} <= names:
         return "fieldref always ignores case; remove cased, or write a filter such as a = field(b)"
+    if "windash" in names and any(len(_DASH.findall(text)) > _MAX_DASHES for text in texts):
+        return f"windash takes at most {_MAX_DASHES} dashes in one value; split the value, and add the modifier all"
     if "base64offset" in names:
         least = 1 if _WIDENING.intersection(modifiers[: modifiers.index("base64offset")]) else 2
-        if any(len(bytes(types.SigmaString(text))) < least for text in texts if text not in ("*", "?")):
+        plain = (types.SigmaString(text).to_plain(regex=True) for text in texts if text not in ("*", "?"))
+        if any(len(text.encode()) < least for text in plain):
             return "base64offset cannot find a value of less than two bytes; use a longer one"
     for text in texts if "re" in names else ():
         try:

@@ -252,3 +252,74 @@ def test_a_clause_that_is_dropped_by_a_guess_is_ambiguous(query, mapping, messag
     with pytest.raises(ValidationError, match=message) as caught:
         from_bool_query(query, mapping, strict=True)
     assert caught.value.code == "import.ambiguous"
+
+
+@pytest.mark.parametrize(
+    ("text", "spelling"),
+    [
+        ("n >= 500", "n:>=500"),
+        ("n>=500", "n:>=500"),
+        ("k:a AND (n <-1.5)", "n:<-1.5"),
+        ("n: > 5", "n:>5"),
+        ('at < "2026-01-01T10:00"', 'at:[* TO "2026-01-01T10:00"}'),
+        ("n == 5", "n:5"),
+        ("k != x", "NOT k:x"),
+        *((text, "the operator as AND") for text in ("t:(red and fox)", "red and not fox")),
+        ('k:"a" Or k:"b"', "the operator as OR"),
+        *((text, "the operator as NOT") for text in ("not (k:a)", "t:(not fox)", "t:red not k:a")),
+    ],
+)
+def test_kibana_syntax_gets_a_warning_with_the_lucene_spelling(text, spelling):
+    with pytest.warns(AmbiguousQueryWarning) as caught:
+        from_bool_query(classic(text), MAPPING)
+    assert any("KQL" in str(one.message) and f"write {spelling}" in str(one.message) for one in caught)
+    if ":" in spelling:
+        from_bool_query(classic(spelling), MAPPING, strict=True)
+
+
+@pytest.mark.parametrize(
+    ("text", "remedy"), [("at < 2026-01-01T10:00:00", "write at:"), ("lines:{ part:valve }", "use the query nested")]
+)
+def test_kibana_syntax_that_lucene_rejects_is_named(text, remedy):
+    with pytest.raises(ValidationError, match=f"KQL.*{remedy}"):
+        from_bool_query(classic(text))
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        *map(
+            classic,
+            ("n:>=5 n:<9", "n:(>=5 AND <9)", 't:"a and b > c"', "k:or AND t:and", "t:(file not found)", "a=b", "a ! b"),
+        ),
+        classic("cats and dogs > mice", escape=True),
+    ],
+)
+def test_lucene_syntax_is_not_taken_for_kibana_syntax(query):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        from_bool_query(query, MAPPING)
+    assert not any("KQL" in str(one.message) for one in caught)
+
+
+A, B = {"term": {"k": "a"}}, {"query": classic("t:b")}
+
+
+@pytest.mark.parametrize(
+    ("filters", "expected"),
+    [
+        ([A, B], "k = 'a' and t has any ('b')"),
+        ({"filter": [B]}, "t has any ('b')"),
+        ([{"or": [A, {"not": B}]}], "k = 'a' or not t has any ('b')"),
+        ([{"or": []}], "false"),
+        ([], "true"),
+    ],
+)
+def test_an_elastalert_filter_list_requires_all_its_items(filters, expected):
+    assert format_filter(from_bool_query(filters, MAPPING)) == expected
+
+
+def test_an_unsupported_elastalert_filter_is_rejected_with_its_position():
+    with pytest.raises(ValidationError, match="unsupported query 'eql'") as raised:
+        from_bool_query([A, {"eql": "any where true"}])
+    assert raised.value.path == "$[1].eql"

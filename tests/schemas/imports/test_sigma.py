@@ -1,37 +1,19 @@
 """Sigma rules match the events that the specification says, and the command lists those that it cannot convert."""
 
 import json
+import warnings
 from base64 import b64encode
 from datetime import UTC, datetime
 
 import pytest
-import yaml
 
+from tests.support.schemas.sigma import correlation, matching, pipeline_of, rule, text_of
 from tests.support.stream.console import run_command
 from tocsin import Matcher, TocsinError, ValidationError, from_sigma
-from tocsin.index.reference import oracle
-from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
+
+pytestmark = pytest.mark.filterwarnings("ignore::tocsin.AmbiguousQueryWarning")
 
 ID = "5b0c1c0e-8f0a-4c56-9d3e-0a1b2c3d4e5f"
-
-
-def rule(selection, **fields):
-    detection = {"selection": selection, "condition": "selection"}
-    return {"title": "Probe", "logsource": {"product": "windows"}, "detection": detection, **fields}
-
-
-def correlation(**fields):
-    base = {"type": "event_count", "rules": ["failed"], "timespan": "5m", "condition": {"gte": 3}}
-    return {"title": "Burst", "correlation": base | {name.replace("_", "-"): one for name, one in fields.items()}}
-
-
-def text_of(*documents):
-    return yaml.safe_dump_all(documents, sort_keys=False)
-
-
-def matching(record, events):
-    tree = decode_subscription("s", json.dumps(record).encode()).expression
-    return [event for event in events if oracle.matches(tree, decode_event(json.dumps(event).encode()))]
 
 
 def encoded(text, encoding):
@@ -59,6 +41,9 @@ def encoded(text, encoding):
         ({"a|re": "b+$|^z"}, ["a\nabb", "zz"], ["B", "b\na"]),
         ({"a|re|i|m|s": "^b.c$"}, ["a\nB\nC\nd"], ["ab-c"]),
         ({"a|re": r"[A-Za-z0-9+/]{200,}=|.{1000,}"}, ["-" + "a" * 200 + "="], ["a" * 199 + "="]),
+        ({"a|re": r"^\p{Lu}+\z"}, ["ÄB"], ["Äb"]),
+        ({"a|base64": r"a\*"}, [encoded("a*", "utf-8")], [encoded(r"a\*", "utf-8")]),
+        ({"a|base64offset|contains": "größe"}, [encoded(" " * n + "größe!", "utf-8") for n in range(3)], ["größe"]),
         ({"a|base64": "id"}, [encoded("id", "utf-8")], ["id"]),
         (
             {"a|utf16le|base64offset|contains": "whoami"},
@@ -107,6 +92,7 @@ FAILED = rule({"outcome": "failure"}, name="failed")
             {"type": "value_count", "timespan": "1w", "condition": {"gte": 1000, "field": "host"}},
             {"count": 1000, "within": "7d", "distinct": "host"},
         ),
+        ({"condition": {"gte": 2.5}}, {"count": 3, "within": "5m"}),
         ({"group_by": "who", "aliases": {"who": {"failed": "user"}}}, {"per": ["user"], "count": 3, "within": "5m"}),
     ],
 )
@@ -132,7 +118,12 @@ def test_a_converted_correlation_notifies_when_a_key_reaches_its_count():
     ("text", "reason"),
     [
         (text_of(FAILED, correlation(type="temporal")), "type temporal"),
-        (text_of(FAILED, correlation(rules=["failed", "failed"])), "over 2 rules"),
+        (text_of(FAILED, correlation(rules=[])), "over no rules"),
+        (text_of(FAILED, correlation(condition=None)), "give a condition"),
+        (text_of(FAILED, {"title": "Burst", "correlation": "x"}), "without type"),
+        (text_of(rule({"a|windash": "-a -b -c -d"})), "at most 3 dashes"),
+        ("a: &a [*a]", "aliases"),
+        ("a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60)), "aliases"),
         (text_of(FAILED, correlation(condition={"lte": 3})), "upper bound"),
         (text_of(FAILED, correlation(condition={"gt": 1000})), "count of 1,001"),
         (text_of(FAILED, correlation(group_by=list("abcde"))), "5 group-by fields"),
@@ -188,11 +179,6 @@ def written(selection):
     return f"title: t\nlogsource: {{product: windows}}\ndetection:\n  on: {selection}\n  condition: on\n"
 
 
-def pipeline_of(folder, *steps):
-    (path := folder / "steps.yml").write_text(text_of({"vars": {"x": ["Ab"], "e": []}, "transformations": list(steps)}))
-    return [str(path)]
-
-
 @pytest.mark.parametrize(
     ("selection", "met", "missed"),
     [
@@ -235,12 +221,13 @@ PLACEHOLDERS = {"type": "value_placeholders"}
     ("selection", "step", "expected"),
     [
         ("{a|neq: x}", TWO_FIELDS, "not lower(b) = 'x' and not lower(c) = 'x'"),
+        (r"{a|expand: 'c\%x%'}", PLACEHOLDERS, r"lower(a) = 'c\ab'"),
         ("{a|expand|cased: '%x%'}", PLACEHOLDERS, "a = 'Ab'"),
         ("{a|cased: Ac}", {"type": "replace_string", "regex": "c", "replacement": "b"}, "a = 'Ab'"),
     ],
 )
 def test_a_pipeline_keeps_the_modifiers(selection, step, expected, tmp_path):
-    events = [{"a": "Ab", "b": "x"}, {"a": "ab", "c": "x"}, {"b": "y"}]
+    events = [{"a": "Ab", "b": "x"}, {"a": "ab", "c": "x"}, {"b": "y"}, {"a": r"c\Ab"}]
     record = from_sigma(written(selection), pipeline_of(tmp_path, step))["t"]
     assert matching(record, events) == matching({"filter": expected}, events)
 
@@ -288,3 +275,128 @@ def test_a_broken_correlation_or_filter_is_reported_and_withholds_its_rules(docu
     done = run_command("convert", "sigma", "-", stdin=text_of(FAILED, rule({"a": 1}, name="other"), document))
     assert [json.loads(line)["id"] for line in done.stdout.splitlines()] == kept
     assert (done.returncode, reason in done.stderr) == (1, True)
+
+
+def test_a_filter_is_renamed_once_for_each_of_its_rules(tmp_path):
+    steps = pipeline_of(tmp_path, {"type": "field_name_prefix", "prefix": "e."})
+    records = from_sigma(text_of(FAILED, rule({"a": 1}, name="other"), exclusion("any")), steps)
+    assert all(record["filter"].endswith("not lower(e.user) = 'root'") for record in records.values())
+
+
+def conditioned(condition):
+    selections = {name: {"a": name} for name in ("notepad", "or_b", "all", "_own")}
+    return text_of(rule({}) | {"detection": selections | {"condition": condition}})
+
+
+@pytest.mark.parametrize(
+    ("condition", "met"),
+    [
+        ("notepad", ["notepad"]),
+        ("not notepad and not(or_b) or _own", ["all", "_own"]),
+        ("1 of them", ["notepad", "or_b", "all"]),
+        ("all or all of not*", ["notepad", "all"]),
+        (["any of *_b", "all"], ["or_b", "all"]),
+    ],
+)
+def test_a_condition_selects_by_whole_names(condition, met):
+    events = [{"a": name} for name in ("notepad", "or_b", "all", "_own")]
+    assert matching(from_sigma(conditioned(condition))["Probe"], events) == [{"a": name} for name in met]
+
+
+@pytest.mark.parametrize(
+    ("condition", "reason"),
+    [
+        ("notepad and all of filter*", "'filter\\*' where it needs a pattern"),
+        ("notall", "'notall' where it needs the name"),
+        ("(all", "ends where"),
+        ("all all", "'all' where it needs and"),
+        ("all | count() > 5", "write a correlation"),
+        ("(" * 5000, "deeper"),
+    ],
+    ids=lambda value: value[:20],
+)
+def test_an_invalid_condition_is_rejected(condition, reason):
+    with pytest.raises(ValidationError, match=reason):
+        from_sigma(conditioned(condition))
+
+
+def convert_with_warnings(text, *args, **options):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        return from_sigma(text, *args, **options), [str(one.message) for one in caught]
+
+
+@pytest.mark.parametrize(
+    ("line", "labels"),
+    [
+        ("tags: [archives, attack.t1560]", {"tags": "archives,attack.t1560"}),
+        ("tags: attack.t1560", {"tags": "attack.t1560"}),
+        ("references: https://example.org", {}),
+        ("references: [a]\nreferences: [b]", {}),
+        ("author: [Blue, Red]", {"author": "Blue,Red"}),
+        ("level: urgent", {"level": "urgent"}),
+        ("status: production", {}),
+        ("date: 2026-13-01", {}),
+        ("modified: May 2026", {}),
+        ("related: [5]", {}),
+        ("falsepositives: none", {}),
+        ("fields: user", {}),
+        ("description: {a: b}", {}),
+        ("id: 17", {"id": "17"}),
+        ("id: win-17", {"id": "win-17"}),
+    ],
+)
+def test_a_flaw_in_a_description_is_a_warning(line, labels):
+    records, (message,) = convert_with_warnings(f"{line}\n{written('{a: x}')}", log_source={"product": "os"})
+    record = {"filter": "lower(os) = 'windows' and lower(a) = 'x'", "labels": {"title": "t", **labels}}
+    assert records == {labels.get("id", "t"): record}
+    assert f"the field {line.partition(':')[0]} is invalid" in message
+
+
+def test_a_rule_without_a_title_or_a_uuid_can_be_referred_to():
+    untitled = {name: value for name, value in rule({"a": 1}, id="r-1").items() if name != "title"}
+    record = from_sigma(text_of(untitled, exclusion(["r-1"]), correlation(rules=["r-1"])))["Burst"]
+    assert matching(record, [{"a": 1}, {"a": 1, "user": "root"}]) == [{"a": 1}]
+
+
+def test_rules_that_apply_to_every_event_get_one_warning(tmp_path):
+    text = text_of(*(rule({"a": 1}, title=f"R{n}") for n in range(4)), rule({"a|neq": 1}))
+    untied, always = convert_with_warnings(text)[1]
+    assert untied.startswith("no log source")
+    assert untied.endswith("(text: R0; text: R1; text: R2; and 2 more)")
+    assert always.endswith("nearly every event; tie it to its log source (text: Probe)")
+    assert convert_with_warnings(text, log_source={"service": "s"})[1] == [untied, always]
+    assert convert_with_warnings(text, log_source={"product": "os"})[1] == []
+    steps = pipeline_of(tmp_path, {"type": "add_condition", "conditions": {"os": "windows"}})
+    assert convert_with_warnings(text, steps)[1] == []
+
+
+def test_every_log_source_option_applies():
+    text = text_of(rule({"a": 1}), rule({"a": 1}, title="Both", logsource={"product": "windows", "service": "system"}))
+    options = [f"--log-source={option}" for option in ("product=tags", "service=tags", "product=os")]
+    done = run_command("convert", "sigma", "-", *options, stdin=text)
+    one, both = (json.loads(line)["filter"] for line in done.stdout.splitlines())
+    events = [{"a": 1, "os": "windows", "tags": tags} for tags in (["windows", "system"], "windows", "system")]
+    events.append({"a": 1, "tags": "windows"})
+    assert (matching({"filter": one}, events), matching({"filter": both}, events)) == (events[:2], events[:1])
+    assert "only a list can match (-: Both)" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("name", "event"), [("b.caseless", {"b": "X"}), ("b.keyword", {"b": "X"}), ("b.keyword", {"b": {"keyword": "X"}})]
+)
+def test_a_subfield_of_an_index_is_its_parent(name, event, tmp_path):
+    steps = pipeline_of(tmp_path, {"type": "field_name_mapping", "mapping": {"a": name}})
+    assert matching(from_sigma(written("{a: x}"), steps)["t"], [event, {}]) == [event]
+    assert matching(from_sigma(written("{a: null}"), steps)["t"], [event, {}]) == [{}]
+
+
+def test_a_count_over_several_rules_is_over_the_events_of_any():
+    rules = [FAILED, rule({"outcome": "expired"}, name="expired")]
+    aliases = {"who": {"failed": "user", "expired": "user"}}
+    burst = correlation(rules=["failed", "expired"], group_by=["who"], aliases=aliases)
+    (record,) = from_sigma(text_of(*rules, burst)).values()
+    assert (record["filter"], record["alert"]["per"]) == ("lower(outcome) in ('failure', 'expired')", ["user"])
+    aliases["who"]["expired"] = "account"
+    with pytest.raises(ValidationError, match="'user' in one rule and 'account' in another"):
+        from_sigma(text_of(*rules, burst))

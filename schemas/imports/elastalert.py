@@ -1,0 +1,23 @@
+"""Rewrites the ``filter`` list of an ElastAlert rule as an Elasticsearch query."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from tocsin.schemas.imports.parts import next_depth
+
+_CONNECTIVES: Final = {"and": "filter", "or": "should", "not": "must_not"}
+"""The filters of Elasticsearch 2, which older rules use, and their clauses in a ``bool`` query."""
+
+
+def unwrap_filter(item: Any, path: str, depth: int = 0) -> Any:
+    """Return the query for an item of the list. Anything that is not ElastAlert's own is returned as it is."""
+    if not isinstance(item, dict) or len(item) != 1:
+        return item
+    ((name, body),) = item.items()
+    if name == "query":
+        return unwrap_filter(body, path, next_depth(depth, path))
+    if name not in _CONNECTIVES:
+        return item
+    inner = [unwrap_filter(one, path, next_depth(depth, path)) for one in (body if isinstance(body, list) else [body])]
+    return {"bool": {_CONNECTIVES[name]: inner}} if inner or name != "or" else {"match_none": {}}
