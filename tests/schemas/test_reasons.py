@@ -15,6 +15,8 @@ PACKAGE = Path(schemas.__file__).parent
 FILES = {file.name for file in PACKAGE.rglob("*") if file.suffix in (".py", ".avsc", ".lark")} - {"__init__.py"}
 LISTED = documented_codes()
 FAMILIES = {code.split(".")[0] for code in LISTED}
+ECS_FIELDS = {"event.code"}
+"""Names in the Sigma converter that look like reason codes."""
 
 
 def codes_in(source: str) -> Iterator[str]:
@@ -40,4 +42,4 @@ def test_the_documented_codes_are_exactly_those_raised() -> None:
     assert len(LISTED) == len(set(LISTED))
     files = [*PACKAGE.rglob("*.py"), *Path(index.__file__).parent.rglob("*.py")]
     raised = {code for file in files for code in codes_in(file.read_text(encoding="utf-8"))}
-    assert raised == set(LISTED)
+    assert raised - ECS_FIELDS == set(LISTED)
