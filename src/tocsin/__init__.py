@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from tocsin.index.api.matcher import Matcher
     from tocsin.index.api.results import Alert, Explanation, Incident, Match, PredicateResult, Subscription
     from tocsin.schemas.errors import TocsinError, ValidationError
+    from tocsin.schemas.filters.binding import bind_filter
     from tocsin.schemas.filters.printer import format_filter
     from tocsin.schemas.functions.texts import set_analyser
     from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning, from_bool_query
@@ -43,6 +44,7 @@ __all__ = [
     "TocsinError",
     "ValidationError",
     "WaitTimeout",
+    "bind_filter",
     "format_filter",
     "from_bool_query",
     "from_event_pattern",
@@ -71,6 +73,7 @@ _MODULES = {
     "TocsinError": "schemas.errors",
     "ValidationError": "schemas.errors",
     "WaitTimeout": "stream.client.results",
+    "bind_filter": "schemas.filters.binding",
     "format_filter": "schemas.filters.printer",
     "from_bool_query": "schemas.imports.bool_queries",
     "from_event_pattern": "schemas.imports.event_patterns",
