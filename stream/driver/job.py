@@ -76,6 +76,7 @@ class Job:
         self._checkpoint = Path(settings.job.checkpoint_dir).absolute()
         self._place = IndexLocation.of(settings.job.index_dir, self._checkpoint)
         self._instruments = Instruments(settings.job.name)
+        self._instruments.expect_dead_letters(settings.topics.event_topics, settings.topics.subscriptions)
         self._state = JobState(settings.job.name, VERSION, self._instruments, settings.metrics.stall_seconds)
         self._metrics = Metrics(self._instruments)
         self._reporter = Reporter(

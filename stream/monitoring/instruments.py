@@ -25,6 +25,7 @@ from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.query_names import ALERTS, EVENTS, SUBSCRIPTIONS
 from tocsin.stream.monitoring.alert_instruments import AlertInstruments
 from tocsin.stream.monitoring.ratification import RatificationInstruments
+from tocsin.stream.monitoring.reasons import EVENT_REASONS, SUBSCRIPTION_REASONS
 from tocsin.stream.monitoring.weighted_histogram import WeightedHistogram
 from tocsin.stream.workers.rows import Counts
 
@@ -154,6 +155,12 @@ class Instruments:
             "tocsin_merge_seconds", "Duration of a segment merge.", buckets=MERGE_SECONDS, registry=registry
         )
         self._restarts = Counter("tocsin_compaction_restarts", "Restarts of the merge process.", registry=registry)
+
+    def expect_dead_letters(self, events: Sequence[str], subscriptions: str) -> None:
+        """Start the dead-letter counters of the job's input topics at zero."""
+        for topic in (*events, subscriptions):
+            for reason in SUBSCRIPTION_REASONS if topic == subscriptions else EVENT_REASONS:
+                self._dead_letters.labels(topic, reason)
 
     def ready(self, ready: bool) -> None:
         """Set whether events are being matched."""

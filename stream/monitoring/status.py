@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import http.client
+import re
+import socket
 import time
 import urllib.error
 import urllib.request
@@ -125,7 +127,7 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
     place = IndexLocation.of(settings.job.index_dir, Path(settings.job.checkpoint_dir).absolute())
     found = read_holder(place.folder)
     held = found if found is not None and found.kind == JOB else None
-    url = endpoint or (held.endpoint if held is not None else None)
+    url = endpoint or (None if held is None else locate_endpoint(held))
     health = None if url is None else _health(url)
     status = Status(settings.job.name, held is not None or health is not None, False, "not running", held, url)
     if health is not None:
@@ -157,6 +159,13 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
         reached = group if indexed is None else msgspec.structs.replace(group, committed=indexed)
         status.subscription_lag = sum(reached.behind().values())
     return status
+
+
+def locate_endpoint(holder: LockHolder) -> str | None:
+    """Return the URL of a job. One that listens on all addresses of another host or container is found by name."""
+    if holder.endpoint is None or holder.host == socket.gethostname():
+        return holder.endpoint
+    return re.sub(r"(?<=//)(0\.0\.0\.0|\[::\])(?=:)", lambda _: holder.host, holder.endpoint)
 
 
 _health_decoder = msgspec.json.Decoder(Health)
@@ -201,7 +210,7 @@ def _rates(url: str) -> Rates | None:
         return (now.get((name, label), 0.0) - before.get((name, label), 0.0)) / seconds
 
     buckets = [(float(bound), count) for (name, bound), count in now.items() if name == "tocsin_latency_seconds_bucket"]
-    letters = {reason: int(n) for (name, reason), n in now.items() if name == "tocsin_dead_letters_total"}
+    letters = {reason: int(n) for (name, reason), n in now.items() if name == "tocsin_dead_letters_total" and n}
     return Rates(
         rate("tocsin_records_total", EVENTS),
         rate("tocsin_matches_total"),

@@ -25,10 +25,11 @@ from tocsin.index.segments.manifest import EMPTY, SegmentEntry
 from tocsin.index.segments.segment import SegmentInfo
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.output import CommitResult
+from tocsin.stream.common.lock import LockHolder
 from tocsin.stream.monitoring.endpoint import Endpoint, JobState, parse_listen
 from tocsin.stream.monitoring.instruments import LATENCY_SECONDS, Instruments
 from tocsin.stream.monitoring.metrics import Metrics
-from tocsin.stream.monitoring.status import quantile
+from tocsin.stream.monitoring.status import _rates, locate_endpoint, quantile
 from tocsin.stream.monitoring.weighted_histogram import WeightedHistogram
 from tocsin.stream.workers.rows import MAX_TIMESTAMPS, Counts, timestamp_counts
 
@@ -58,6 +59,22 @@ def busy() -> Instruments:
 
 def state_of(instruments: Instruments) -> JobState:
     return JobState("tests", "1.2.3", instruments)
+
+
+def test_the_status_omits_the_reasons_without_dead_letters() -> None:
+    instruments = busy()
+    instruments.expect_dead_letters(["events"], "subscriptions")
+    with Endpoint("127.0.0.1:0", instruments, state_of(instruments)) as endpoint:
+        assert _rates(endpoint.url).dead_letters == {"event.json": 4, "event.top": 2}
+
+
+def test_a_job_that_listens_on_all_addresses_of_another_host_is_found_by_its_name() -> None:
+    def locate(host: str, address: str) -> str | None:
+        return locate_endpoint(LockHolder("tests", 1, host, "", f"http://{address}:9404"))
+
+    assert locate("job", "0.0.0.0") == locate("job", "[::]") == "http://job:9404"
+    assert locate("job", "10.0.0.0") == "http://10.0.0.0:9404"
+    assert locate(socket.gethostname(), "0.0.0.0") == "http://0.0.0.0:9404"
 
 
 def test_scrape_reports_the_recorded_values() -> None:

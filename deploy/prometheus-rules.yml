@@ -1,0 +1,61 @@
+# Alerting rules for the job's metrics. Add this file to rule_files in prometheus.yml; see docs/monitoring.md.
+groups:
+  - name: tocsin
+    rules:
+      - alert: TocsinDown
+        expr: up == 0 and on (job, instance) present_over_time(tocsin_ready[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The job does not answer. Check that it runs.
+
+      # Raise "for" if your index takes longer to load.
+      - alert: TocsinNotReady
+        expr: tocsin_ready == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: The job is not matching events. "tocsin status" shows its state.
+
+      - alert: TocsinBatchStalled
+        expr: tocsin_batch_stalled_seconds > 60
+        labels: {severity: critical}
+        annotations:
+          summary: A micro-batch of {{ $labels.query }} makes no progress. The job's log has the cause.
+
+      # The threshold keeps the ordinary lag of one micro-batch from counting.
+      - alert: TocsinLagGrowing
+        expr: >-
+          sum without (partition) (deriv(tocsin_lag_records[10m])) > 0
+          and sum without (partition) (tocsin_lag_records) > 10000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The job falls behind on {{ $labels.topic }}. Give it more cores.
+
+      # increase() needs two samples. The second part covers records that were rejected before the first scrape.
+      - alert: TocsinDeadLetters
+        expr: >-
+          increase(tocsin_dead_letters_total[5m]) > 0
+          or (tocsin_dead_letters_total > 0 unless tocsin_dead_letters_total offset 5m)
+        labels: {severity: warning}
+        annotations:
+          summary: Records of {{ $labels.topic }} were rejected as {{ $labels.reason }}. "tocsin dead-letters" lists them.
+
+      - alert: TocsinWrongResults
+        expr: increase(tocsin_ratification_differences_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A result differs from direct evaluation. The job's log has a command that reproduces it.
+
+      - alert: TocsinMergeRestarted
+        expr: increase(tocsin_compaction_restarts_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The merge process exited. The file job.log_file with the suffix .output has the cause.
+
+      - alert: TocsinAlertKeysEvicted
+        expr: increase(tocsin_alert_evictions_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The alert state is at its memory limit, so policies forget keys. Raise the limit.
