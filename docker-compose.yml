@@ -1,4 +1,4 @@
-# A broker, a one-off service that creates the topics, and the job: docker compose up --build
+# A broker, a one-off service that creates the topics, the job and its server: docker compose up --build
 # From the host the broker is at localhost:9094; see deploy/README.md.
 
 services:
@@ -47,6 +47,8 @@ services:
     image: tocsin:0.2.0
     pull_policy: never
     command: ["--config", "/etc/tocsin.toml", "run"]
+    # The server reads this name from the job's lock file.
+    hostname: job
     volumes:
       - ./deploy/tocsin.toml:/etc/tocsin.toml:ro
       - job:/data
@@ -69,6 +71,32 @@ services:
     # On SIGTERM the job finishes its current micro-batches; an unfinished one is rerun at the next start.
     stop_grace_period: 40s
     # After a reboot Docker ignores depends_on: the job exits and is restarted until the broker is up.
+    restart: unless-stopped
+
+  # The HTTP API and the console. It exits without a token; see deploy/README.md.
+  server:
+    image: tocsin:0.2.0
+    pull_policy: never
+    command: ["--config", "/etc/tocsin.toml", "serve", "--host", "0.0.0.0", "--allow-host", "server"]
+    environment:
+      - TOCSIN_TOKEN
+    volumes:
+      - ./deploy/tocsin.toml:/etc/tocsin.toml:ro
+      - job:/data
+    ports:
+      - "127.0.0.1:8470:8470"
+    healthcheck:
+      test:
+        - CMD
+        - python
+        - -c
+        - import urllib.request as u; u.build_opener(u.ProxyHandler({})).open('http://localhost:8470/healthz', timeout=5)
+      interval: 15s
+      timeout: 10s
+      start_period: 30s
+    depends_on:
+      job:
+        condition: service_started
     restart: unless-stopped
 
 volumes:

@@ -2,33 +2,38 @@
 FROM python:3.11.13-slim-bookworm
 
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends openjdk-17-jre-headless \
+    && apt-get install --yes --no-install-recommends openjdk-17-jre-headless tini \
     && rm -rf /var/lib/apt/lists/*
 
+# The dependencies have their own layer, which a change of the source does not rebuild.
 WORKDIR /opt/tocsin
-COPY pyproject.toml requirements.lock README.md LICENSE ./
+COPY pyproject.toml requirements.lock ./
+COPY deploy/requirements.py ./
+RUN python requirements.py serve protobuf > requirements.txt \
+    && pip install --no-cache-dir -c requirements.lock -r requirements.txt
+
+COPY README.md LICENSE ./
 COPY src src
 COPY schemas schemas
 COPY index index
 COPY stream stream
-RUN pip install --no-cache-dir -c requirements.lock ".[serve,protobuf]"
+RUN pip install --no-cache-dir --no-deps .
 
 # Download Spark's Kafka connector now, so that the job starts without internet access.
 ENV TOCSIN_CACHE_DIR=/opt/tocsin/cache
 RUN python -c "from tocsin.stream.jvm.jars import connector_jars; connector_jars()"
 
-# The cache must be writable: it also holds local copies of segments when the index is in an object store.
-RUN useradd --uid 1000 --create-home tocsin && mkdir /data && chown -R tocsin /data /opt/tocsin/cache
-USER tocsin
+# The kernels go into the installation, where no volume hides them. Outside /opt/tocsin, the installed package is
+# imported and not the copy. Portable kernels run on every x86-64 processor with AVX2.
 WORKDIR /data
-
-# Compile the kernels from /data so that the installed package is imported, not the copy in /opt/tocsin: each
-# installation has its own cache. A new volume starts with this cache. Portable kernels run on every x86-64 processor
-# with AVX2; with TOCSIN_PORTABLE=0 the job compiles for its own processor at its first start.
-ENV NUMBA_CACHE_DIR=/data/numba
 ENV TOCSIN_PORTABLE=1
 RUN tocsin compile
 
+# The cache must be writable: it also holds local copies of segments when the index is in an object store.
+RUN useradd --uid 1000 --create-home tocsin && chown -R tocsin /data /opt/tocsin/cache
+USER tocsin
+
 VOLUME /data
-ENTRYPOINT ["tocsin"]
+# tini forwards signals, and reaps the orphans of Spark's workers and of the compiler.
+ENTRYPOINT ["tini", "--", "tocsin"]
 CMD ["run"]

@@ -12,11 +12,13 @@ from typing import Any
 import pytest
 import typer.main
 import yaml
+from packaging.requirements import Requirement
 
 from tocsin._distribution import VERSION
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.stream.command_table import app
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.server.access import TOKEN_VARIABLE, Access
 
 ROOT = Path(__file__).parent.parent
 COMPOSE: dict[str, Any] = yaml.safe_load((ROOT / "docker-compose.yml").read_text())
@@ -34,9 +36,9 @@ def parse(arguments: list[str]) -> tuple[str, dict[str, Any], dict[str, Any]]:
     return name, context.params, command.make_context(name, rest, parent=context).params
 
 
-def test_the_compose_file_has_a_broker_a_one_shot_for_the_topics_and_the_job() -> None:
-    assert SERVICES == ["broker", "job", "topics"]
-    assert OWN == ["job", "topics"]
+def test_the_compose_file_has_a_broker_a_one_shot_for_the_topics_the_job_and_the_server() -> None:
+    assert SERVICES == ["broker", "job", "server", "topics"]
+    assert OWN == ["job", "server", "topics"]
 
 
 @pytest.mark.parametrize("service", SERVICES)
@@ -59,7 +61,7 @@ def test_the_image_is_built_on_a_pinned_one() -> None:
 def test_each_service_runs_a_command_that_exists_with_the_mounted_settings(service: str) -> None:
     definition = COMPOSE["services"][service]
     name, options, _ = parse(definition["command"])
-    assert name == {"topics": "topics", "job": "run"}[service]
+    assert name == {"topics": "topics", "job": "run", "server": "serve"}[service]
     mounts = dict(volume.split(":")[:2][::-1] for volume in definition["volumes"])
     assert (ROOT / mounts[str(options["config"])]).resolve() == ROOT / "deploy" / "tocsin.toml"
 
@@ -74,7 +76,7 @@ def test_the_image_is_built_once_from_files_that_exist_and_never_pulled() -> Non
 def test_the_long_running_services_come_back_after_a_reboot() -> None:
     """Docker does not apply ``on-failure`` when its daemon restarts."""
     policies = {name: service.get("restart") for name, service in COMPOSE["services"].items()}
-    assert policies == {"broker": "unless-stopped", "job": "unless-stopped", "topics": None}
+    assert policies == {"broker": "unless-stopped", "job": "unless-stopped", "server": "unless-stopped", "topics": None}
 
 
 def test_services_wait_for_services_that_exist_and_in_the_right_order() -> None:
@@ -116,25 +118,41 @@ def test_the_image_copies_files_that_exist_and_that_the_ignore_file_lets_through
 
 
 def test_the_image_runs_the_job_by_default() -> None:
-    assert 'ENTRYPOINT ["tocsin"]' in DOCKERFILE
+    assert 'ENTRYPOINT ["tini", "--", "tocsin"]' in DOCKERFILE
+    assert re.search(r"apt-get install .* tini\b", DOCKERFILE)
     assert parse(["run"])[0] == "run"
     assert 'CMD ["run"]' in DOCKERFILE
 
 
-def test_the_image_precompiles_the_kernels_into_the_volume() -> None:
-    """They are compiled as the job's user, outside the source directory, and before /data becomes a volume."""
-    order = (
-        "USER tocsin",
-        "WORKDIR /data",
-        "ENV NUMBA_CACHE_DIR=",
-        "ENV TOCSIN_PORTABLE=1",
-        "RUN tocsin compile",
-        "VOLUME /data",
-    )
+def test_the_image_precompiles_the_kernels_into_the_installation() -> None:
+    """They are compiled by the installation's owner, outside the source directory, and not into a volume."""
+    order = ("WORKDIR /data", "ENV TOCSIN_PORTABLE=1", "RUN tocsin compile", "USER tocsin")
     places = [DOCKERFILE.index(f"\n{line}") for line in order]
     assert places == sorted(places)
-    assert Path(re.findall(r"^ENV NUMBA_CACHE_DIR=(\S+)", DOCKERFILE, re.MULTILINE)[0]).is_relative_to("/data")
+    assert "ENV NUMBA_CACHE_DIR" not in DOCKERFILE[: places[2]]
     assert parse(["compile"])[0] == "compile"
+
+
+def test_the_image_installs_the_dependencies_before_it_copies_the_source() -> None:
+    first = DOCKERFILE[: DOCKERFILE.index("COPY src")]
+    (extras,) = re.findall(r"^RUN python requirements.py (.*) > requirements.txt", first, re.MULTILINE)
+    assert "-c requirements.lock -r requirements.txt" in first
+    command = [sys.executable, "deploy/requirements.py", *extras.split()]
+    listed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
+    names = {Requirement(line).name for line in listed}
+    assert {"pyspark", "fastapi", "protobuf"} <= names
+    assert "tocsin" not in names
+
+
+def test_the_server_is_published_locally_with_a_token_and_finds_the_job() -> None:
+    server, job = COMPOSE["services"]["server"], COMPOSE["services"]["job"]
+    options = parse(server["command"])[2]
+    access = Access(options["host"], options["port"], "t" * 16, tuple(options["allow_host"]))
+    assert all(access.allows_host(f"{name}:{access.port}") for name in ("localhost", "server"))
+    assert server["ports"] == [f"127.0.0.1:{access.port}:{access.port}"]
+    assert f"http://localhost:{access.port}/healthz" in " ".join(server["healthcheck"]["test"])
+    assert server["environment"] == [TOKEN_VARIABLE]
+    assert (server["volumes"], server["image"], job["hostname"]) == (job["volumes"], job["image"], "job")
 
 
 def test_the_image_cache_is_writable_by_the_job_user() -> None:

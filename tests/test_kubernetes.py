@@ -10,6 +10,7 @@ import yaml
 from tests.test_deploy import COMPOSE, DOCKERFILE, parse
 from tocsin.stream.common.stop import STOP_SECONDS
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.server.access import TOKEN_VARIABLE, Access
 from tocsin.stream.startup.config_checks import check_settings
 
 FOLDER = Path(__file__).parent.parent / "deploy" / "kubernetes"
@@ -17,7 +18,7 @@ KUSTOMIZATION = yaml.safe_load((FOLDER / "kustomization.yaml").read_text())
 SERVICE, STATEFUL_SET = (yaml.safe_load((FOLDER / name).read_text()) for name in KUSTOMIZATION["resources"])
 TEMPLATE = STATEFUL_SET["spec"]["template"]
 POD = TEMPLATE["spec"]
-(JOB,) = POD["containers"]
+JOB, SERVER = POD["containers"]
 MOUNTS = {mount["name"]: mount["mountPath"] for mount in JOB["volumeMounts"]}
 VOLUMES = {volume["name"]: volume for volume in POD["volumes"]}
 
@@ -35,6 +36,21 @@ def test_one_pod_runs_the_job_as_the_images_user():
     assert POD["terminationGracePeriodSeconds"] > STOP_SECONDS
 
 
+def test_the_server_shares_the_jobs_volumes_and_accepts_the_service_and_the_probes():
+    name, _, options = parse(SERVER["args"])
+    assert (name, SERVER["image"], SERVER["volumeMounts"]) == ("serve", JOB["image"], JOB["volumeMounts"])
+    access = Access(options["host"], options["port"], "t" * 16, tuple(options["allow_host"]))
+    assert all(access.allows_host(f"{host}:{access.port}") for host in (SERVICE["metadata"]["name"], "10.1.2.3"))
+    assert SERVER["ports"] == [{"name": "http", "containerPort": access.port}]
+    assert (
+        SERVER["livenessProbe"]["httpGet"] == SERVER["startupProbe"]["httpGet"] == {"path": "/healthz", "port": "http"}
+    )
+    *shared, token = SERVER["env"]
+    assert (shared, token["name"]) == (JOB["env"], TOKEN_VARIABLE)
+    secret = token["valueFrom"]["secretKeyRef"]
+    assert f"generic {secret['name']} --from-literal={secret['key']}=" in (FOLDER.parent / "README.md").read_text()
+
+
 def test_the_selectors_find_the_pod():
     assert STATEFUL_SET["spec"]["selector"]["matchLabels"] == TEMPLATE["metadata"]["labels"]
     assert SERVICE["spec"]["selector"] == TEMPLATE["metadata"]["labels"]
@@ -44,7 +60,7 @@ def test_the_selectors_find_the_pod():
 def test_the_probes_and_the_service_reach_the_jobs_endpoint(settings):
     (port,) = JOB["ports"]
     assert settings.metrics.listen == f"0.0.0.0:{port['containerPort']}"
-    assert [exposed["targetPort"] for exposed in SERVICE["spec"]["ports"]] == [port["name"]]
+    assert [exposed["targetPort"] for exposed in SERVICE["spec"]["ports"]] == [port["name"], "http"]
     for probe, path in {"startup": "/healthz", "liveness": "/healthz", "readiness": "/readyz"}.items():
         assert JOB[f"{probe}Probe"]["httpGet"] == {"path": path, "port": port["name"]}
 

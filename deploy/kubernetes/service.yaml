@@ -1,4 +1,4 @@
-# Gives the pod a stable name for /metrics.
+# Gives the pod a stable name for /metrics and the HTTP API.
 apiVersion: v1
 kind: Service
 metadata:
@@ -15,3 +15,6 @@ spec:
     - name: metrics
       port: 9404
       targetPort: metrics
+    - name: http
+      port: 8470
+      targetPort: http

@@ -68,6 +68,41 @@ spec:
             - {name: data, mountPath: /data}
             - {name: settings, mountPath: /etc/tocsin, readOnly: true}
             - {name: kafka, mountPath: /etc/tocsin-kafka, readOnly: true}
+        # The HTTP API and the console. They are in the job's pod because they read its volume.
+        - name: server
+          image: tocsin:0.2.0
+          args: [serve, --host, 0.0.0.0, --allow-host, tocsin]
+          env:
+            - name: TOCSIN_CONFIG
+              value: /etc/tocsin/tocsin.toml
+            - name: TOCSIN_TOKEN
+              valueFrom:
+                secretKeyRef: {name: tocsin-server, key: token}
+          ports:
+            - name: http
+              containerPort: 8470
+          startupProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 24
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 15
+            timeoutSeconds: 10
+            failureThreshold: 4
+          # The list of firing alerts needs memory for the alert state.
+          resources:
+            requests: {cpu: 250m, memory: 2Gi}
+            limits: {memory: 2Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: settings, mountPath: /etc/tocsin, readOnly: true}
+            - {name: kafka, mountPath: /etc/tocsin-kafka, readOnly: true}
       volumes:
         - name: settings
           configMap:
