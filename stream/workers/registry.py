@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from tocsin.schemas.codecs.registry.lookup import is_not_found, unavailable_error
+from tocsin.schemas.codecs.registry.lookup import MAX_SCHEMA_ID, NOT_FOUND, is_not_found, unavailable_error
 from tocsin.schemas.errors import TocsinError
 
 Answer = TypeVar("Answer")
@@ -27,6 +27,8 @@ NUMBERS: dict[str, Callable[[str], float]] = {
     "cache.latest.ttl.sec": int,
 }
 """Properties that the client expects as numbers; the settings store strings."""
+
+_NO_SUCH_ROUTE = (404, 405, 501)
 
 BACKOFF_SECONDS = 0.5
 """After a failure, requests fail immediately for this long. Otherwise every record would time out in turn."""
@@ -78,8 +80,21 @@ class RegistryClient:
         return self._request(find)
 
     def get_schema_by_guid(self, guid: str, *, fmt: str | None = None) -> Any:
-        """Return the schema registered under a GUID."""
-        return self._request(lambda: self._client.get_schema_by_guid(guid, fmt=fmt))
+        """Return the schema registered under a GUID. A registry without GUIDs has no such schema."""
+        from confluent_kafka.schema_registry.error import SchemaRegistryError
+
+        def find() -> Any:
+            # The second attempt keeps a proxy's 404 page, just before the registry is back, from losing a record.
+            for _ in range(2):
+                try:
+                    return self._client.get_schema_by_guid(guid, fmt=fmt)
+                except SchemaRegistryError as error:
+                    if is_not_found(error) or error.http_status_code not in _NO_SUCH_ROUTE:
+                        raise
+                self._require_registry()
+            raise SchemaRegistryError(404, NOT_FOUND[0], "the registry does not support GUIDs")
+
+        return self._request(find)
 
     def get_version(self, subject_name: str, version: int, *, deleted: bool = False, fmt: str | None = None) -> Any:
         """Return one registered version of a subject."""
@@ -116,6 +131,14 @@ class RegistryClient:
                 f"the schema registry rejected the notification schema for the subject {subject}: {error!s:.300}; if "
                 "job.emit has changed, use a new notifications topic or set the subject's compatibility to NONE"
             ) from error
+
+    def _require_registry(self) -> None:
+        """Raise the client's error unless a registry answers at the URL."""
+        try:
+            self._client.get_schema(MAX_SCHEMA_ID)
+        except Exception as error:
+            if not is_not_found(error):
+                raise
 
     def _request(self, call: Callable[[], Answer]) -> Answer:
         if self._failure is not None and time.monotonic() - self._failed_at < BACKOFF_SECONDS:

@@ -4,6 +4,7 @@ import json
 import threading
 from http.server import ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
+from uuid import UUID
 
 import msgspec
 import pyarrow as pa
@@ -14,8 +15,11 @@ from tests.stream.workers.test_shard_tasks import index_of, output
 from tests.support.schemas.avro_records import body, record_of
 from tests.support.stream.worker_records import records
 from tocsin.schemas.codecs.avro_codec import add_registry_prefix
+from tocsin.schemas.codecs.registry.lookup import RegistryUnavailable, SchemaCache
+from tocsin.schemas.errors import ValidationError
 from tocsin.stream.workers import rows
 from tocsin.stream.workers.decoding import Decoding, event_decoder
+from tocsin.stream.workers.registry import RegistryClient
 from tocsin.stream.workers.topic_dispatch import match_by_topic
 
 SCHEMAS = {None: "usual", "one-value": "b", "two-value": "other"}
@@ -27,6 +31,8 @@ VALUE = add_registry_prefix(1, body(record_of(("b", "long")), {"b": 9}))
 class Contexts(RegistryHandler):
     def found(self, path):
         [subject] = parse_qs(urlsplit(path).query).get("subject", [None])
+        if "/guids/" in path or path.startswith("/elsewhere"):
+            return 404, {"error_code": 0, "message": "No such resource"}
         if subject == "denied-value":
             return 403, {"error_code": 40301, "message": "User is denied operation Read"}
         if subject not in SCHEMAS:
@@ -47,6 +53,13 @@ def decoding():
 )
 def test_the_topics_subject_is_tried_before_the_default_context(decoding, topic, field):
     assert event_decoder(decoding.of_topic(topic))(VALUE, 0).attributes == {field: (9,)}
+
+
+@pytest.mark.parametrize(("path", "error"), [("", ValidationError), ("/elsewhere", RegistryUnavailable)])
+def test_a_guid_is_unknown_to_a_registry_without_guids_but_a_wrong_url_is_an_outage(decoding, path, error):
+    client = RegistryClient({"url": dict(decoding.registry)["url"] + path})
+    with pytest.raises(error):
+        SchemaCache(client, "AVRO", dict).get(UUID(int=1))
 
 
 def test_a_task_decodes_each_topic_in_its_own_context(decoding, tmp_path):
