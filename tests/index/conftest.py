@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from pathlib import Path
 
 import pytest
 
+from tocsin.index.api import tail
 from tocsin.index.storage.directory import IndexDirectory
 
 
@@ -14,3 +16,10 @@ def layout(tmp_path: Path) -> IndexDirectory:
     directory = IndexDirectory.of(tmp_path / "index")
     directory.create()
     return directory
+
+
+@pytest.fixture(params=["indexed", "direct"])
+def either_tail(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A `Matcher` indexes every change, or evaluates up to 10 directly. Otherwise the clock would decide."""
+    monkeypatch.setattr(tail, "MAX_SUBSCRIPTIONS", 0 if request.param == "indexed" else 10)
+    monkeypatch.setattr(tail, "BUILD_SECONDS", math.inf)

@@ -50,6 +50,7 @@ def test_matches_explanations_and_copies_agree_with_the_oracle(records, event):
 
 
 @pytest.mark.parametrize("engine", ["block", "scan"])
+@pytest.mark.usefixtures("either_tail")
 def test_interleaved_changes_saves_and_matches_agree_with_a_model(engine, tmp_path):
     rng, matcher, model = random.Random(1), Matcher(engine), {}
     for step in range(400):
@@ -70,6 +71,7 @@ def test_interleaved_changes_saves_and_matches_agree_with_a_model(engine, tmp_pa
             assert len(matcher) == len(model)
 
 
+@pytest.mark.usefixtures("either_tail")
 def test_interleaving_adds_and_matches_does_not_rebuild_large_segments(monkeypatch):
     matcher = Matcher()
     matcher.add_many((f"old{n}", f"n = {n}") for n in range(3000))

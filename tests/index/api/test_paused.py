@@ -13,6 +13,7 @@ from tocsin.index.segments.manifest import latest
 @pytest.mark.parametrize(
     "engine", [pytest.param(name, marks=[pytest.mark.exhaustive] * (name != "block")) for name in ENGINES]
 )
+@pytest.mark.usefixtures("either_tail")
 def test_a_paused_subscription_is_listed_but_matches_nothing(engine, tmp_path):
     text, event = ("t has all 'x'", {"t": "x"}) if "keyword" in engine else ("x in (1)", {"x": 1})
     matcher = Matcher(engine)

@@ -47,6 +47,7 @@ def _oracle(bodies, text, top):
 
 
 @pytest.mark.parametrize("extra", ["c = 1", "o.* = 1", "* = 1"])
+@pytest.mark.usefixtures("either_tail")
 def test_every_form_of_event_gives_the_oracles_matches_over_several_segments(extra):
     matcher, bodies = Matcher(), {}
     for segment in "bac":  # ties between segments are broken by id
@@ -79,6 +80,7 @@ def test_ids_scores_and_labels_survive_any_characters_and_sizes():
     assert all(type(m.score) is float and m.labels is not other.labels for m, other in zip(first, last, strict=True))
 
 
+@pytest.mark.usefixtures("either_tail")
 def test_a_new_attribute_is_decoded_once_a_subscription_uses_it():
     matcher = Matcher()
     for count, name in enumerate("ab", 1):

@@ -3,6 +3,8 @@
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from tocsin import Matcher
 from tocsin.index.block.traversal import all_matches
 
@@ -35,6 +37,7 @@ def test_two_threads_and_an_update_are_inside_one_matcher_at_once(monkeypatch):
         assert [[match.id for match in call.result()] for call in calls] == [["old"], ["old"]]
 
 
+@pytest.mark.usefixtures("either_tail")
 def test_a_call_sees_all_of_an_update_or_none():
     def generation(number):
         return {id_: {"filter": FILTER, "labels": {"of": str(number)}} for id_ in "abc"}

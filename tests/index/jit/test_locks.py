@@ -86,6 +86,7 @@ def assert_succeeds_in_children(function):
         assert code == 0, "None means that the child hangs"
 
 
+@pytest.mark.usefixtures("either_tail")
 def test_a_child_can_use_a_matcher_that_another_thread_was_using():
     matcher = Matcher()
 
