@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Literal, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
 
@@ -17,6 +17,38 @@ AlertStatus = Literal["firing", "silent", "resolved"]
 
 Document: TypeAlias = Mapping[str, Any]
 """A record before flattening: values and None in nested dicts and lists."""
+
+
+class Ranking(msgspec.Struct, frozen=True, omit_defaults=True, repr_omit_defaults=True):
+    """The rules that choose and order an event's matches, besides top-k. None leaves a rule to the default.
+
+    Attributes
+    ----------
+    group_by
+        A label. The subscriptions that have the same value for it are a group, and any other is a group of its own.
+    group_limit
+        The maximum number of matches from one group, by default 1. It applies before top-k.
+    seed
+        If given, ties are ordered by a hash of this text and the id.
+    """
+
+    group_by: str | None = None
+    group_limit: int | None = None
+    seed: str | None = None
+
+    def __bool__(self) -> bool:
+        return self.group_by is not None or self.group_limit is not None or self.seed is not None
+
+    def with_defaults(self, defaults: Ranking) -> Ranking:
+        """Return these rules, with those of ``defaults`` where they have none."""
+        return Ranking(
+            defaults.group_by if self.group_by is None else self.group_by,
+            defaults.group_limit if self.group_limit is None else self.group_limit,
+            defaults.seed if self.seed is None else self.seed,
+        )
+
+
+NO_RANKING: Final = Ranking()
 
 
 class Event(msgspec.Struct, frozen=True, eq=False):
@@ -37,6 +69,8 @@ class Event(msgspec.Struct, frozen=True, eq=False):
     source
         The record that ``attributes`` was flattened from, or a function that returns it. Only predicates on the
         record's structure read it. It is not part of the event's equality or representation.
+    ranking
+        The event's own rules for groups and ties, which override the job's.
     """
 
     attributes: Mapping[str, tuple[Value, ...]]
@@ -44,6 +78,7 @@ class Event(msgspec.Struct, frozen=True, eq=False):
     top: int | None = None
     time: int | None = None
     source: Document | Callable[[], Document] | None = None
+    ranking: Ranking = NO_RANKING
 
     def document(self) -> Document:
         """Return the record with its nesting and its nulls. Without a source, that is the attributes themselves."""
@@ -58,10 +93,11 @@ class Event(msgspec.Struct, frozen=True, eq=False):
         return hash(self._compared())
 
     def __repr__(self) -> str:
-        return "Event(attributes={!r}, weights={!r}, top={!r}, time={!r})".format(*self._compared())
+        fields = "attributes={!r}, weights={!r}, top={!r}, time={!r}" + ", ranking={!r}" * bool(self.ranking)
+        return f"Event({fields.format(*self._compared())})"
 
     def _compared(self) -> tuple[object, ...]:
-        return self.attributes, self.weights, self.top, self.time
+        return self.attributes, self.weights, self.top, self.time, self.ranking
 
 
 class Subscription(msgspec.Struct, frozen=True):

@@ -38,13 +38,14 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.keywords.engine import KEYWORD_ENGINES
 from tocsin.index.search.reader import Snapshot
+from tocsin.index.search.selection import Rules, sort_keys
 from tocsin.index.segments.segment import SegmentInfo, write_segment
 from tocsin.index.segments.shards import shard_numbers
 from tocsin.schemas.codecs.avro_codec import encode_event_avro
 from tocsin.schemas.expression import And, Expression, In, Range
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.limits import DEFAULT_LIMITS
-from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.records import Event, Ranking, Subscription
 from tocsin.schemas.values import Value
 from tocsin.stream.workers import indexer, matcher, rows
 from tocsin.stream.workers.decoding import Decoding
@@ -181,10 +182,17 @@ def _match_as_workers(index: str, engine: str) -> None:
     match(index, version, [encode_event_avro(Event({"a": ("x",)}))], 0, "match", engine, Decoding("avro"))
     match_block(matcher.index_reader(index, engine).at(version), _block([{"a": ("x",), "b": (2,), "t": ("x",)}], 0))
     match(index, version, EVENTS[:1], 0, "match", engine)
+    _rank(matcher.index_reader(index, engine).at(version))
     if engine in [kind.name for kind in KEYWORD_ENGINES]:  # these reject most of FILTERS
         value = msgspec.json.encode({"filter": "a has 'x' and b = 2", "mode": "threshold", "threshold": 0.5})
         version = writer.publish([build_segment(index, [b"partial"], [value], engine)], [], {0: 3})
         match(index, version, EVENTS, 0, "match", engine)
+
+
+def _rank(snapshot: Snapshot) -> None:
+    """Match with groups and a seed, as the worker of a shard does."""
+    block = _block([{"a": ("x",), "b": (2,), "t": ("x",)}], 2).with_rankings([Ranking("of", 1, "seed")])
+    sort_keys(snapshot.match(block), Rules.of(block.rankings), snapshot.id_columns)
 
 
 def _match_sorted(index: str) -> None:

@@ -28,7 +28,7 @@ from tocsin.index.storage.array_file import ArrayFile
 from tocsin.schemas.alerts import MAX_GRACE_SECONDS, MAX_MEMORY_BYTES, MIN_MEMORY_BYTES, encode_policy
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.instants import EPOCH
-from tocsin.schemas.records import Subscription
+from tocsin.schemas.records import Ranking, Subscription
 from tocsin.schemas.validation.policy_warnings import describe_late_events, describe_object, describe_unrelated_ends
 from tocsin.schemas.values import SCORE_SCALE
 
@@ -102,7 +102,14 @@ class MatcherAlerts:
             self._versions = {}
 
     def notify(
-        self, snapshot: Snapshot, decoder: EventDecoder, texts: Sequence[bytes], times: Int64s, top: int, stops: bool
+        self,
+        snapshot: Snapshot,
+        decoder: EventDecoder,
+        texts: Sequence[bytes],
+        times: Int64s,
+        top: int,
+        stops: bool,
+        rankings: Sequence[Ranking] = (),
     ) -> tuple[list[list[Match | Alert]], dict[int, ValidationError]]:
         """Return the notifications of JSON events, and the errors. With ``stops``, an error leaves no state."""
         alerting, causes = snapshot.with_policies, list[int]()
@@ -115,7 +122,7 @@ class MatcherAlerts:
                 causes.extend(positions[rows].tolist())
                 self._check_objects(block, matches.absent)
 
-        matches, errors = match_texts(snapshot.without_policies, decoder, texts, times, top, stops, collect)
+        matches, errors = match_texts(snapshot.without_policies, decoder, texts, times, top, stops, collect, rankings)
         results = cast(list[list[Match | Alert]], matches)
         if len(texts) and not (errors and stops):
             self.follow(snapshot)

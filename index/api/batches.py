@@ -13,8 +13,10 @@ from tocsin.index.api.search import match_block
 from tocsin.index.api.tables import Table, iterate_rows
 from tocsin.index.columns.byte_rows import Int64s
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.lazy import take_items
 from tocsin.index.search.reader import Snapshot
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.records import Ranking
 
 _EVENTS_PER_BLOCK = 2048
 
@@ -27,10 +29,12 @@ def match_texts(
     top: int,
     stops: bool,
     visit: Callable[[Int64s, EventBlock], None] | None = None,
+    rankings: Sequence[Ranking] = (),
 ) -> Outcome:
     """Match JSON events. If ``stops`` is set, give up at the first block with an invalid event.
 
-    ``visit`` is called with the positions of the valid events of each block, and with that block.
+    ``visit`` is called with the positions of the valid events of each block, and with that block. ``rankings``
+    has the default ranking of each event, or is empty.
     """
     matches: list[list[Match]] = []
     errors: dict[int, ValidationError] = {}
@@ -40,7 +44,7 @@ def match_texts(
         errors |= {start + row: problem for row, problem in rejected.items()}
         if rejected and stops:
             break
-        matches += match_block(snapshot, block)
+        matches += match_block(snapshot, block.with_rankings(take_items(rankings, start + rows)))
         for row in sorted(rejected):
             matches.insert(start + row, [])
         if visit is not None:

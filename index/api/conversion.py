@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import operator
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from itertools import islice
 from time import time_ns
@@ -14,21 +15,27 @@ from typing import Any
 import msgspec
 
 from tocsin.index.api.python_values import ENCODING_ERRORS, locate_failure, normalise, to_json_value
-from tocsin.index.api.results import Explanation, PredicateResult, Subscription
-from tocsin.index.api.tables import Table, is_table, iterate_subscriptions
+from tocsin.index.api.results import Explanation, Match, PredicateResult, Subscription
+from tocsin.index.api.subscription_records import iterate_subscriptions
+from tocsin.index.api.tables import Table, is_table
 from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.explain import explanation
+from tocsin.index.explain.place import Place, place_in
 from tocsin.index.jit.locks import delay_fork
+from tocsin.index.reference import ranking as reference
 from tocsin.index.reference.oracle import as_score
 from tocsin.schemas import records
 from tocsin.schemas.alerts import format_policy
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT
+from tocsin.schemas.codecs.event_ranking import to_ranking
 from tocsin.schemas.codecs.json_codec import decode_event, decode_id, decode_subscription
 from tocsin.schemas.codecs.wire_subscription import MICROSECOND, as_time
-from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.filters.printer import format_filter
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.limits import Limits
+from tocsin.schemas.records import Ranking
+from tocsin.schemas.values import SCORE_SCALE
 
 JsonText = bytes | bytearray | memoryview | str
 
@@ -41,6 +48,8 @@ SubscriptionInput = Subscription | tuple[str, str | Mapping[str, Any]]
 SubscriptionInputs = (
     Iterable[SubscriptionInput | Mapping[str, Any] | str | bytes] | Mapping[str, str | Mapping[str, Any]] | Table
 )
+
+Seed = int | str
 
 _VALIDATED_AT_ONCE = 1000
 """The garbage collector runs once for this many subscriptions. Otherwise it would rescan the earlier ones often."""
@@ -62,7 +71,7 @@ def to_subscription_record(given: SubscriptionInput, limits: Limits) -> records.
 def validate_all(
     subscriptions: SubscriptionInputs, validate: Callable[[SubscriptionInput], records.Subscription]
 ) -> list[records.Subscription]:
-    """Validate each subscription. The message of an error names its id."""
+    """Validate each subscription, and warn of repeated ids. The message of an error names its id."""
 
     def validate_named(given: SubscriptionInput) -> records.Subscription:
         try:
@@ -72,13 +81,22 @@ def validate_all(
             raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
 
     remaining = iter(iterate_subscriptions(subscriptions))
-    if not isinstance(subscriptions, dict | list | tuple) and not is_table(subscriptions):
-        return list(map(validate_named, remaining))  # no reading ahead: a generator can reuse one object for its items
     valid: list[records.Subscription] = []
+    if not isinstance(subscriptions, dict | list | tuple) and not is_table(subscriptions):
+        valid += map(validate_named, remaining)  # no reading ahead: a generator can reuse one object for its items
     while some := list(islice(remaining, _VALIDATED_AT_ONCE)):
         with delay_fork(), no_garbage_collection():
             valid += map(validate_named, some)
+    warn_of_repeated_ids([subscription.id for subscription in valid])
     return valid
+
+
+def warn_of_repeated_ids(ids: Sequence[str]) -> None:
+    """Issue one warning if any id occurs twice."""
+    if len(set(ids)) < len(ids):
+        first, *others = (id_ for id_, count in Counter(ids).items() if count > 1)
+        also = f", as are {len(others):,} more" if others else ""
+        _warn(first, f"this id is repeated{also}, and only its last subscription is kept; give each its own id")
 
 
 def to_subscription_text(fields: Mapping[str, Any]) -> bytes:
@@ -137,6 +155,20 @@ def to_top(top: int | None) -> int:
     return int(top or 0)
 
 
+def to_rankings(
+    group_by: str | None, group_limit: int | None, seed: Seed | Iterable[Seed] | None, events: int
+) -> Sequence[Ranking]:
+    """Return the default ranking of each event, or none if there are no rules. There can be one seed per event."""
+    if group_by is None and group_limit is None and seed is None:
+        return ()
+    if isinstance(seed, str | bytes) or not isinstance(seed, Iterable):
+        return [to_ranking(group_by, group_limit, seed)] * events
+    rankings = [to_ranking(group_by, group_limit, own) for own in seed]
+    if len(rankings) != events:
+        raise TocsinError(f"there are {events:,} events and {len(rankings):,} seeds; give one seed per event")
+    return rankings
+
+
 def from_subscription_record(record: records.Subscription) -> Subscription:
     """Return a stored subscription with its expression printed as a filter."""
     return Subscription(
@@ -174,6 +206,15 @@ def summarise_explanation(full: explanation.Explanation) -> Explanation:
         tuple(predicates[node] for node in full.missing if node in predicates),
         full.subscription.paused,
     )
+
+
+def find_place(own: Match, result: Sequence[Match], top: int, ranking: Ranking) -> Place:
+    """Return the place of a match in a result."""
+    first, *others = (
+        reference.Match(to_utf8(one.id), int(one.score * SCORE_SCALE), reference.group_of(one.labels, ranking))
+        for one in (own, *result)
+    )
+    return place_in(others, first, top, ranking)
 
 
 def to_utf8(text: str) -> bytes:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any, Self
 
 import msgspec
@@ -15,7 +15,7 @@ from tocsin.index.api import conversion
 from tocsin.index.api.alerting import MatcherAlerts, find_incidents
 from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
-from tocsin.index.api.conversion import EventInput, SubscriptionInput, SubscriptionInputs
+from tocsin.index.api.conversion import EventInput, Seed, SubscriptionInput, SubscriptionInputs
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.listing import Selection
 from tocsin.index.api.memory_index import MemoryIndex, Rejection
@@ -34,10 +34,11 @@ from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath
 from tocsin.schemas import records
 from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, DEFAULT_MEMORY_BYTES
+from tocsin.schemas.codecs.event_ranking import to_ranking
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
-from tocsin.schemas.records import Mode
+from tocsin.schemas.records import Mode, Ranking
 
 
 class Matcher:
@@ -265,7 +266,16 @@ class Matcher:
         with delay_fork(), self._lock:
             return self._snapshot(()).stats.subscriptions if self._index.poll_kernels() else self._index.count()
 
-    def match(self, event: EventInput, *, top: int | None = None, time: datetime | None = None) -> list[Match]:
+    def match(
+        self,
+        event: EventInput,
+        *,
+        top: int | None = None,
+        time: datetime | None = None,
+        group_by: str | None = None,
+        group_limit: int | None = None,
+        seed: Seed | None = None,
+    ) -> list[Match]:
         """Return the subscriptions that an event satisfies, by descending score and then ascending id.
 
         This ignores alert policies and changes nothing; `notify` applies them.
@@ -278,6 +288,10 @@ class Matcher:
             The maximum number of matches; None returns all. The event's own ``$top`` overrides it.
         time
             The event time that ``not_before`` and ``not_after`` are compared with; by default now.
+        group_by, group_limit
+            A label, and the maximum number of matches for each of its values, by default 1. It applies before ``top``.
+        seed
+            Orders ties by a hash of this value and the id. Like the groups, it is a default for the event's ``$top``.
 
         Raises
         ------
@@ -286,14 +300,15 @@ class Matcher:
         """
         microseconds, limit = conversion.to_microseconds(time), conversion.to_top(top)
         text = conversion.to_event_text(event)
-        if (outcome := self._match_while_compiling([text], microseconds, limit)) is not None:
+        rankings = conversion.to_rankings(group_by, group_limit, seed, 1)
+        if (outcome := self._match_while_compiling([text], microseconds, limit, rankings)) is not None:
             (matches,), errors = outcome
             if errors:
                 raise errors[0]
             return matches
         with delay_fork():
             snapshot, decoder = self._current((text,))
-            return match_event(snapshot, decoder.decode_one(text, microseconds, limit))
+            return match_event(snapshot, decoder.decode_one(text, microseconds, limit).with_rankings(rankings))
 
     def match_many(
         self,
@@ -302,13 +317,16 @@ class Matcher:
         top: int | None = None,
         time: datetime | None = None,
         on_error: Callable[[int, ValidationError], object] | None = None,
+        group_by: str | None = None,
+        group_limit: int | None = None,
+        seed: Seed | Iterable[Seed] | None = None,
     ) -> list[list[Match]]:
         """Return the matches of each event. This is much faster than calling `match` in a loop.
 
         Parameters
         ----------
-        events, top, time
-            As in `match`. ``events`` can also be a pandas or Arrow table.
+        events, top, time, group_by, group_limit, seed
+            As in `match`. ``events`` can also be a pandas or Arrow table, and ``seed`` can list one seed per event.
         on_error
             Called with the position and the error of each invalid event, which then has no matches.
 
@@ -319,10 +337,13 @@ class Matcher:
         """
         microseconds, limit = conversion.to_microseconds(time), conversion.to_top(top)
         texts, errors = to_texts(events)
-        outcome = self._match_while_compiling(texts, microseconds, limit)
+        rankings = conversion.to_rankings(group_by, group_limit, seed, len(texts))
+        outcome = self._match_while_compiling(texts, microseconds, limit, rankings)
         with delay_fork():
             times, stops = np.full(len(texts), microseconds), on_error is None
-            matches, rejected = outcome or match_texts(*self._current(texts), texts, times, limit, stops)
+            matches, rejected = outcome or match_texts(
+                *self._current(texts), texts, times, limit, stops, None, rankings
+            )
         report_errors(rejected | errors, on_error)
         return matches
 
@@ -333,6 +354,9 @@ class Matcher:
         *,
         top: int | None = None,
         on_error: Callable[[int, ValidationError], object] | None = None,
+        group_by: str | None = None,
+        group_limit: int | None = None,
+        seed: Seed | Iterable[Seed] | None = None,
     ) -> list[list[Match | Alert]]:
         """Return the notifications that the job would send for each event, and remember the events for later ones.
 
@@ -341,7 +365,7 @@ class Matcher:
 
         Parameters
         ----------
-        events, top, on_error
+        events, top, on_error, group_by, group_limit, seed
             As in `match_many`.
         times
             The time of each event; by default now.
@@ -356,10 +380,11 @@ class Matcher:
         micros = np.array([now] * len(texts) if times is None else [*map(conversion.to_microseconds, times)], np.int64)
         if len(micros) != len(texts):
             raise TocsinError(f"there are {len(texts):,} events and {len(micros):,} times; give one time per event")
+        rankings = conversion.to_rankings(group_by, group_limit, seed, len(texts))
         await_kernels(self._index.engine.name)
         with delay_fork(), self._lock:
             decoder = self._decoder_for(snapshot := self._snapshot(texts))
-            results, rejected = self._alerts.notify(snapshot, decoder, texts, micros, limit, stops=on_error is None)
+            results, rejected = self._alerts.notify(snapshot, decoder, texts, micros, limit, on_error is None, rankings)
             messages = self._alerts.take_warnings()
         for message in messages:
             warnings.warn(message, RuntimeWarning, stacklevel=2)
@@ -387,8 +412,18 @@ class Matcher:
             self._alerts.follow(self._snapshot(()))
             return find_incidents(self._alerts.state, id if id is None else conversion.check_id_type(id), labels)
 
-    def explain(self, id: str, event: EventInput, *, time: datetime | None = None) -> Explanation:
-        """Return why a subscription does or does not match an event.
+    def explain(
+        self,
+        id: str,
+        event: EventInput,
+        *,
+        time: datetime | None = None,
+        top: int | None = None,
+        group_by: str | None = None,
+        group_limit: int | None = None,
+        seed: Seed | None = None,
+    ) -> Explanation:
+        """Return why a subscription does or does not match an event, and its place in the result of `match`.
 
         Raises
         ------
@@ -399,17 +434,26 @@ class Matcher:
         if subscription is None:
             raise TocsinError(f"there is no subscription {id!r:.80}; add it first")
         self._check_analyser()
+        time, limit = datetime.now(UTC) if time is None else time, conversion.to_top(top)
         with delay_fork():
             record = conversion.to_event_record(event, conversion.to_microseconds(time), self._limits)
-            return conversion.summarise_explanation(explain(subscription, record))
+            summary = conversion.summarise_explanation(explain(subscription, record))
+        ranking, limit = record.ranking.with_defaults(to_ranking(group_by, group_limit, seed)), record.top or limit
+        if summary.score is None or not (limit or ranking):
+            return summary
+        result = self.match(event, top=top, time=time, group_by=group_by, group_limit=group_limit, seed=seed)
+        place = conversion.find_place(Match(id, summary.score, subscription.labels), result, limit, ranking)
+        return msgspec.structs.replace(summary, rank=place.rank, displaced_by=place.displaced_by)
 
-    def _match_while_compiling(self, texts: list[bytes], time: int, top: int) -> Outcome | None:
+    def _match_while_compiling(
+        self, texts: list[bytes], time: int, top: int, rankings: Sequence[Ranking]
+    ) -> Outcome | None:
         """Return the oracle's answer, or None once the kernels can be called."""
         if self._index.poll_kernels():
             return None
         with delay_fork(), self._lock:
             self._check_analyser()
-            outcome = match_with_oracle(self._index, texts, time, top, self._limits)
+            outcome = match_with_oracle(self._index, texts, time, top, self._limits, rankings)
         if outcome is None:
             await_kernels(self._index.engine.name)  # without the lock, so that small calls and forks go ahead
         return outcome

@@ -12,6 +12,7 @@ from tocsin.index.reference.oracle import as_score, best_matches
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import Limits
+from tocsin.schemas.records import Ranking
 
 Outcome = tuple[list[list[Match]], dict[int, ValidationError]]
 """The matches of each event, and the errors of the invalid events by position."""
@@ -24,7 +25,7 @@ _REVIEW_SECONDS = 0.25
 
 
 def match_with_oracle(
-    index: MemoryIndex, texts: Sequence[bytes], time: int, top: int, limits: Limits
+    index: MemoryIndex, texts: Sequence[bytes], time: int, top: int, limits: Limits, rankings: Sequence[Ranking] = ()
 ) -> Outcome | None:
     """Match JSON events without any kernel. Return None as soon as the engine would finish sooner."""
     compilation = compilation_of(index.engine.name)
@@ -48,6 +49,7 @@ def match_with_oracle(
         except ValidationError as error:
             errors[position] = error
             continue
-        best = best_matches(subscriptions.values(), event, event.top or top or None)
+        ranking = event.ranking.with_defaults(rankings[position]) if rankings else event.ranking
+        best = best_matches(subscriptions.values(), event, event.top or top or None, ranking)
         matches[position] = [Match(id_, as_score(points), dict(subscriptions[id_].labels)) for id_, points in best]
     return matches, errors

@@ -146,6 +146,9 @@ class Explanation(msgspec.Struct, frozen=True):
         The fewest predicates whose outcome would have to change for the filter to hold; empty if it holds.
     paused
         Whether the subscription is paused, and so matches nothing.
+    rank, displaced_by
+        For a match, if a top-k limit, groups or a seed apply: its rank, or else the id that took the last place in its
+        group or in the top k.
     """
 
     matches: bool
@@ -154,3 +157,5 @@ class Explanation(msgspec.Struct, frozen=True):
     predicates: tuple[PredicateResult, ...]
     blocking: tuple[PredicateResult, ...]
     paused: bool = False
+    rank: int | None = None
+    displaced_by: str | None = None

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import sys
-from codecs import BOM_UTF8
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any, Final, Protocol, TypeVar, cast
 
@@ -12,10 +11,6 @@ import msgspec
 import numpy as np
 
 from tocsin.index.api.column_names import require_distinct
-from tocsin.schemas.codecs.json_syntax import parse
-from tocsin.schemas.codecs.wire_subscription import max_json_depth
-from tocsin.schemas.errors import TocsinError, ValidationError
-from tocsin.schemas.limits import NO_LIMITS
 
 Item = TypeVar("Item")
 
@@ -59,40 +54,6 @@ def iterate_rows(items: Iterable[Item] | Table) -> Iterable[Item | dict[str, Any
     return cast(Iterable[Item], items)
 
 
-def iterate_subscriptions(subscriptions: Iterable[Item] | Mapping[str, Any] | Table) -> Iterable[Any]:
-    """Return the items of a mapping, an ``(id, fields)`` pair for each row of a table, or else the items.
-
-    An item that is a record with an ``id``, as a mapping or as a line of JSON, becomes a pair too.
-    """
-    if isinstance(subscriptions, Mapping):
-        return subscriptions.items()
-    rows: Iterable[Any] = iterate_rows(subscriptions)
-    return map(_subscription_pair, rows) if is_table(subscriptions) else _record_pairs(rows)
-
-
-def _record_pairs(items: Iterable[Any]) -> Iterator[Any]:
-    for number, item in enumerate(items, 1):
-        if isinstance(item, str | bytes):
-            text = item.encode(errors="surrogatepass") if isinstance(item, str) else item
-            text = text.removeprefix(BOM_UTF8).strip()
-            if not text:
-                continue
-            if text.startswith(b"{"):
-                item = _decode_line(text, number)
-        if isinstance(item, Mapping):
-            if "id" not in item:
-                raise TypeError(f"the subscription record at position {number:,} has no field 'id'; add one")
-            item = item["id"], {name: value for name, value in item.items() if name != "id"}
-        yield item
-
-
-def _decode_line(text: bytes, number: int) -> Any:
-    try:
-        return parse(text, "subscription", max_json_depth(NO_LIMITS))
-    except ValidationError as error:
-        raise ValidationError(error.code, f"line {number:,}: {error.message}", error.path) from None
-
-
 def list_cells(array: Any) -> list[Any]:
     """Return the items of a pandas array. Those of an Arrow type are converted as in an Arrow table."""
     kind = array.dtype
@@ -126,19 +87,6 @@ def read_policy_cell(cell: Any) -> Any:
 def _own_fields(key: Any, per: list[Any]) -> Any:
     """Return an expected key without the empty fields that a struct has for the keys of other rows."""
     return {name: one for name, one in key.items() if one is not None or name in per} if isinstance(key, dict) else key
-
-
-def _subscription_pair(row: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    if "id" not in row:
-        raise TocsinError(f"the table of subscriptions has no column 'id'; it has {', '.join(row)!r:.200}")
-    # pandas fills an empty cell with NaN.
-    fields = {name: cell for name, cell in row.items() if not (isinstance(cell, float | np.floating) and cell != cell)}
-    if "alert" in fields:
-        fields["alert"] = read_policy_cell(fields["alert"])
-    if isinstance(labels := fields.get("labels"), dict):  # a struct has the labels of all rows
-        fields["labels"] = {name: label for name, label in labels.items() if label is not None}
-    id_ = fields.pop("id", "")
-    return str(id_) if isinstance(id_, int | np.integer) else id_, fields
 
 
 def _pandas_rows(frame: Any) -> Iterator[dict[str, Any]]:

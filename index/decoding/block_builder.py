@@ -22,7 +22,7 @@ from tocsin.index.events.projection import EVERYTHING, Projection
 from tocsin.schemas.codecs.json_event import parse_document
 from tocsin.schemas.functions.structure import IndexedDocument
 from tocsin.schemas.limits import Limits
-from tocsin.schemas.records import Document, Event
+from tocsin.schemas.records import NO_RANKING, Document, Event, Ranking
 from tocsin.schemas.values import Value
 
 Attributes = Mapping[str, tuple[Value, ...]]
@@ -113,8 +113,9 @@ class BlockBuilder:
         try:
             if self.is_regular:
                 entries, top = self._buffers[0].entries, self._buffers[0].scan.top
+                rankings: Sequence[Ranking] = ()
             elif self.is_scanned.any():
-                top = np.zeros(len(rows), np.int32)
+                top, rankings = np.zeros(len(rows), np.int32), self._own_rankings(rows, events)
                 entries = Entries.merge(self._gather(rows, events, top)).to_arrays(
                     rows, TIME_ATTRIBUTE in projection, bool(projection.scanned_paths)
                 )
@@ -125,6 +126,7 @@ class BlockBuilder:
                 top,
                 default_top,
                 time,
+                rankings=rankings,
                 events=events,
                 sources=sources,
                 is_projected=not projection.is_complete,
@@ -153,6 +155,11 @@ class BlockBuilder:
             projected = [Event(self._project(event.attributes), event.weights) for event in decoded]
             parts += Entries.of_events(rows[others], projected), Entries.of_unknown_structure(rows[others])
         return parts
+
+    def _own_rankings(self, rows: Int64s, events: Sequence[Event]) -> Sequence[Ranking]:
+        """Return `EventBlock.rankings`. The scanners accept no event that has a ranking."""
+        own = {index: events[index].ranking for index in np.flatnonzero(~self.is_scanned[rows]).tolist()}
+        return [own.get(index, NO_RANKING) for index in range(len(rows))] if any(own.values()) else ()
 
     def _read_document(
         self, rows: Int64s, events: Sequence[Event], document: DocumentOf | None, index: int

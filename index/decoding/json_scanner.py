@@ -90,7 +90,7 @@ def _scan_record(scan, record, size):  # type: ignore[no-untyped-def]
     at = skip_space(text, PREFIX_BYTES if text[0] == 0 else 0)
     if text[at] != _BEGIN_OBJECT:
         return IRREGULAR
-    depth, values, status, has_weights = 0, 0, SCANNED, False
+    depth, values, status, has_weights, first = 0, 0, SCANNED, False, entry_count(scan)
     name, length = 0, -1  # of the value at ``at``; below an ABSENT name, values are only validated
     while True:
         is_first = (text[at] == _BEGIN_OBJECT) | (text[at] == _BEGIN_ARRAY)
@@ -117,6 +117,8 @@ def _scan_record(scan, record, size):  # type: ignore[no-untyped-def]
                     add_node(scan, frames[depth, NAME], END)
                 at, depth, is_first = at + 1, depth - 1, False
                 if depth == 0:
+                    if has_weights and _may_nest_weights(scan, first):
+                        return IRREGULAR
                     return status if skip_space(text, at) == size and values <= scan.max_values else IRREGULAR
                 continue
             if not is_first:
@@ -267,6 +269,20 @@ def _read_value_weights(scan, at, name):  # type: ignore[no-untyped-def]
                 return IRREGULAR
         at, has_more = _next_member(text, at, False)
     return at
+
+
+@kernel
+def _may_nest_weights(scan, first):  # type: ignore[no-untyped-def]
+    """Return whether an entry from ``first`` on is a per-value weight of a name without values, such as an object's."""
+    serial = next_serial(scan)
+    for entry in range(first, entry_count(scan)):
+        if scan.role[entry] >= VALUE:
+            scan.weighted[scan.name[entry]] = serial
+    found = False
+    for entry in range(first, entry_count(scan)):
+        if scan.role[entry] == VALUE_WEIGHT and scan.name[entry] != ABSENT:
+            found |= scan.weighted[scan.name[entry]] != serial
+    return found
 
 
 @kernel

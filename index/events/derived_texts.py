@@ -18,10 +18,13 @@ from tocsin.index.text.spans import Spans
 from tocsin.index.text.tokeniser import word_spans
 from tocsin.index.text.transforms import fold, reverse, transform
 from tocsin.schemas.functions import words
-from tocsin.schemas.functions.derived import Args, derived_values
+from tocsin.schemas.functions.derived import FUNCTIONS, Args, derived_values
 from tocsin.schemas.values import Value
 
 _NO_NUMBERS = ExactNumbers.of([])
+
+_SHARED_RESULTS = 1024
+"""The most results that several members share a column for."""
 
 
 class _Results(NamedTuple):
@@ -42,29 +45,49 @@ class _Results(NamedTuple):
 
 
 def text_columns(values: Sequence[Value], entries: Entries, family: Family) -> Iterator[Column]:
-    """Apply each member's function to each distinct value, and yield one column per member."""
-    compiled = COMPILED.get(family.function)
-    for member, args in enumerate(family.args):
+    """Apply each member's function to each distinct value, and yield the columns.
+
+    A column has one member, or several if they read few times: the fixed cost of a column would exceed their work.
+    """
+    compiled, size = COMPILED.get(family.function), max(1, len(values), len(entries.event))
+    step = max(1, _SHARED_RESULTS // size) if FUNCTIONS[family.function].takes_instant else 1
+    for start in range(0, len(family.args), step):
+        members = family.args[start : start + step]
         if compiled and isinstance(values, Texts):
             first, place, numbers, texts = compiled(values)
+            member = np.zeros(len(texts), np.int32)
         else:
-            first, place, numbers, texts = _in_python(family.function, args, values)
-        count = len(numbers.whole) + len(texts)
-        capacity = _count_entries(first, entries.place)
+            (first, place, numbers, texts), member = _in_python(family.function, members, values)
+        sources = entries if len(members) == 1 else _repeat_entries(entries, len(members), len(values))
+        capacity = _count_entries(first, sources.place)
         made = Entries(np.empty(capacity, np.int32), np.empty(capacity, np.int32), np.empty(capacity))
-        n = _expand_entries(first, place, *entries, np.zeros(count, np.int64), *made)
-        made = Entries(made.event[:n], made.place[:n], made.weight[:n])
-        yield Column(numbers, texts, np.full(count, member, np.int32), made)
+        n = _expand_entries(first, place, *sources, np.zeros(len(member), np.int64), *made)
+        yield Column(numbers, texts, member + np.int32(start), Entries(made.event[:n], made.place[:n], made.weight[:n]))
 
 
-def _in_python(function: str, args: Args, values: Sequence[Value]) -> _Results:
-    results = [derived_values(function, args, value) for value in values]
-    table: dict[Value, int] = {}
-    place = np.array([table.setdefault(result, len(table)) for result in chain.from_iterable(results)], np.int32)
-    first = starts_of(map(len, results), len(results))
-    if texts := [value for value in table if isinstance(value, str)]:
-        return _Results(first, place, _NO_NUMBERS, Texts.of(texts))
-    return _Results(first, place, ExactNumbers.of(list(table)), [])  # type: ignore[arg-type]
+def _repeat_entries(entries: Entries, members: int, values: int) -> Entries:
+    """Repeat the entries for each member, whose copies of the values follow those of the previous member."""
+    place = np.arange(members, dtype=np.int32)[:, np.newaxis] * np.int32(values) + entries.place
+    return Entries(np.tile(entries.event, members), place.ravel(), np.tile(entries.weight, members))
+
+
+def _in_python(function: str, members: Sequence[Args], values: Sequence[Value]) -> tuple[_Results, Int32s]:
+    """Return the results of each member for each value, and the member of each distinct result."""
+    distinct: list[Value] = []
+    places: list[int] = []
+    lengths: list[int] = []
+    member: list[int] = []
+    for number, args in enumerate(members):
+        results = [derived_values(function, args, value) for value in values]
+        table: dict[Value, int] = {}
+        places += [table.setdefault(result, len(distinct) + len(table)) for result in chain.from_iterable(results)]
+        lengths += map(len, results)
+        distinct += table
+        member += [number] * len(table)
+    first, place = starts_of(lengths, len(lengths)), np.array(places, np.int32)
+    if texts := [value for value in distinct if isinstance(value, str)]:
+        return _Results(first, place, _NO_NUMBERS, Texts.of(texts)), np.array(member, np.int32)
+    return _Results(first, place, ExactNumbers.of(distinct), []), np.array(member, np.int32)  # type: ignore[arg-type]
 
 
 def _distinct(spans: Spans, first: Int64s) -> _Results:

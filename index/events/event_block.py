@@ -18,7 +18,7 @@ from tocsin.index.columns.value_rows import value_rows
 from tocsin.index.events.block_arrays import NO_NODES, BlockArrays, Nodes
 from tocsin.index.events.lazy import KeyValues, take_items
 from tocsin.index.jit.kernel import kernel
-from tocsin.schemas.records import Document, Event
+from tocsin.schemas.records import Document, Event, Ranking
 from tocsin.schemas.values import Value
 
 if TYPE_CHECKING:
@@ -62,6 +62,8 @@ class EventBlock:
         int32 [events], the maximum number of matches to return; 0 means all.
     time
         int64 [events], microseconds since the epoch, or `NO_TIME`.
+    rankings
+        Each event's rules for groups and ties; empty if no event has any. Engines ignore them.
     events
         The events themselves, with all of their attributes. The sequence may decode each event on demand.
     sources
@@ -82,6 +84,7 @@ class EventBlock:
     weight: npt.NDArray[np.float64]
     top: npt.NDArray[np.int32]
     time: npt.NDArray[np.int64]
+    rankings: Sequence[Ranking] = field(default=(), kw_only=True, repr=False)
     events: Sequence[Event] = field(default=(), kw_only=True, repr=False)
     sources: Sequence[Document] = field(default=(), kw_only=True, repr=False)
     is_projected: bool = field(default=False, kw_only=True)
@@ -127,6 +130,7 @@ class EventBlock:
             weight,
             np.array(top, np.int32),
             np.array(time, np.int64),
+            rankings=[event.ranking for event in events] if any(event.ranking for event in events) else (),
             events=tuple(events),
         )
 
@@ -144,6 +148,7 @@ class EventBlock:
             self.weight[entries],
             self.top[rows],
             self.time[rows],
+            rankings=take_items(self.rankings, rows),
             events=take_items(self.events, rows),
             sources=take_items(self.sources, rows),
             is_projected=self.is_projected,
@@ -158,11 +163,24 @@ class EventBlock:
         return taken
 
     def without_top(self) -> EventBlock:
-        """Return the same events without a top-k limit, so that matching finds all of their matches."""
-        if not self.top_range[1]:
+        """Return the same events without a top-k limit or rankings, so that matching finds all of their matches."""
+        return self.with_top(np.zeros(self.size, np.int32)) if self.top_range[1] or self.rankings else self
+
+    def with_top(self, top: npt.NDArray[np.int32]) -> EventBlock:
+        """Return the same events with other limits, and without rankings."""
+        bounds = (top.item(),) * 2 if self.size == 1 else (int(top.min()), int(top.max())) if self.size else (0, 0)
+        return self._share(top=top, top_range=bounds, rankings=(), extensions={}, field_blocks={})
+
+    def with_rankings(self, defaults: Sequence[Ranking]) -> EventBlock:
+        """Return the same events with a default ranking each, which their own override. There may be no defaults."""
+        if not defaults:
             return self
-        block = self.take(np.arange(self.size))
-        block.top[:] = 0
+        return self._share(rankings=[*map(Ranking.with_defaults, self.rankings, defaults)] or defaults)
+
+    def _share(self, **fields: object) -> EventBlock:
+        """Return a block that shares all other fields and caches."""
+        block = object.__new__(type(self))
+        vars(block).update(vars(self), columns=self.columns, used_families=self.used_families, **fields)
         return block
 
     def part(self, start: int, stop: int) -> EventBlock:

@@ -206,7 +206,7 @@ _RESULTS: Final[dict[str, Callable[[Args, StringDomain], ResultDomain]]] = {
     "day": _integers(1, 31),
     "weekday": _integers(1, 7),
     "week": _integers(1, 53),
-    "period_start": lambda args, source: StringDomain(),
+    **dict.fromkeys(("period_start", "time_of_day"), lambda args, source: StringDomain()),
     **dict.fromkeys(("to_time", "from_epoch_seconds", "from_epoch_millis"), lambda args, source: StringDomain()),
     "to_number": lambda args, source: NumberDomain(ANY_NUMBER),
     "hour": _integers(0, 23),

@@ -18,8 +18,9 @@ from tocsin.index.reference.oracle_leaves import (
     relaxed_score,
     threshold_shares,
 )
+from tocsin.index.reference.ranking import Match, group_of, rank_matches
 from tocsin.schemas.expression import And, Expression, Leaf, Not, Or
-from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.records import NO_RANKING, Event, Ranking, Subscription
 from tocsin.schemas.validation.thresholds import threshold_fraction
 from tocsin.schemas.values import SCORE_SCALE, score_term
 
@@ -72,18 +73,21 @@ def match_subscription(subscription: Subscription, event: Event) -> int | None:
     return None if points is None else points + score_term(1.0, subscription.priority)
 
 
-def best_matches(subscriptions: Iterable[Subscription], event: Event, top: int | None = None) -> list[tuple[str, int]]:
+def best_matches(
+    subscriptions: Iterable[Subscription], event: Event, top: int | None = None, ranking: Ranking = NO_RANKING
+) -> list[tuple[str, int]]:
     """Return the top-k matches as (id, score) pairs, by descending score and then ascending id.
 
-    Ids are compared by code point. If ``top`` is None, all matches are returned.
+    Ids are compared by code point. If ``top`` is None, all matches are returned. ``ranking`` can limit the matches per
+    group and rotate ties, as `tocsin.index.reference.ranking` defines.
     """
     found = []
     for subscription in subscriptions:
         points = match_subscription(subscription, event)
         if points is not None:
-            found.append((subscription.id, points))
-    found.sort(key=lambda pair: (-pair[1], pair[0]))
-    return found if top is None else found[:top]
+            id_ = subscription.id.encode(errors="surrogatepass")
+            found.append(Match(id_, points, group_of(subscription.labels, ranking)))
+    return [(match.id.decode(errors="surrogatepass"), match.score) for match in rank_matches(found, top, ranking)]
 
 
 def as_score(points: int) -> float:

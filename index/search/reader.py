@@ -6,7 +6,7 @@ import threading
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 
 import msgspec
 import numpy as np
@@ -18,6 +18,7 @@ from tocsin.index.contract.min_scores import MinScores
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.jit.locks import synchronized
 from tocsin.index.search.block_slices import match_in_slices
+from tocsin.index.search.deepening import match_ranked
 from tocsin.index.search.merged_matches import MergedMatches, merge_matches
 from tocsin.index.search.segment_columns import SegmentColumns
 from tocsin.index.search.split import open_matcher
@@ -134,23 +135,30 @@ class Snapshot:
     def match(self, block: EventBlock, most: int | None = None) -> MergedMatches:
         """Return each event's top-k matches over all segments, by descending score and then ascending id.
 
+        The block's rankings can limit the matches per group, and order ties by a seed instead.
+
         Raises
         ------
         TooManyMatches
             The block has more than one event and more than ``most`` matches. Only a `BoundedMatcher` enforces this.
         """
+        if block.rankings:
+            return match_in_slices(block, most, partial(match_ranked, self._match, self.id_columns, self.label_columns))
         return match_in_slices(block, most, self._match)
 
-    def _match(self, block: EventBlock, most: int | None) -> MergedMatches:
+    def _match(self, block: EventBlock, most: int | None, given: Int64s | None = None) -> MergedMatches:
+        """Return the top k in the default order. Matches that score less than the ``given`` minimum may be missing."""
         matches: list[Matches] = [_NOT_MATCHED] * len(self.segments)
         min_scores = MinScores(block.top) if len(matches) > 1 and block.top_range[1] else None
+        floor = given
         for place, k in enumerate(self._largest_first):
             if place and min_scores is not None:
                 min_scores.learn(matches[self._largest_first[place - 1]])
+                floor = min_scores.points if given is None else np.maximum(given, min_scores.points)
             live = self.segments[k]
             dead = live.skipped if len(live.skipped) else None
             if live.bounded is not None:
-                matches[k] = live.bounded.match(block, dead, most, None if min_scores is None else min_scores.points)
+                matches[k] = live.bounded.match(block, dead, most, floor)
                 most = None if most is None else most - len(matches[k])
             else:
                 matches[k] = live.matcher.match(block, dead)

@@ -7,18 +7,21 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import NamedTuple
 
+import msgspec
 import numpy as np
 
 from tocsin.index.alerts.matching import PolicyMatches
 from tocsin.index.events.lazy import LazySequence
 from tocsin.index.reference.oracle import match_subscription, matches
+from tocsin.index.reference.ranking import Match, group_of
 from tocsin.index.search.reader import LiveSegment, MergedMatches, Snapshot
-from tocsin.index.tools.result_rule import Match, ranking_violation, score_violation
+from tocsin.index.tools.result_rule import ranking_violation, score_violation
 from tocsin.index.tools.verify import Difference, matches_of_event
 from tocsin.schemas.expression import And, In, Range
-from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.records import NO_RANKING, Event, Ranking, Subscription
 from tocsin.schemas.validation.cost import CostMeter
 
 _SECONDS_PER_COST_AND_CHARACTER = 1e-8
@@ -64,15 +67,19 @@ class EventResult:
         The block's matches, and the event's row in it.
     event
         The event from the reference decoder.
-    default_top
-        The top-k limit of an event without its own.
+    default_top, defaults
+        The top-k limit and the ranking of an event without its own.
     """
 
-    def __init__(self, block: BlockResult, row: int, event: Event, default_top: int) -> None:
+    def __init__(
+        self, block: BlockResult, row: int, event: Event, default_top: int, defaults: Ranking = NO_RANKING
+    ) -> None:
         self._snapshot, self._row, self._event = block.snapshot, row, event
         self._top = default_top if event.top is None else event.top
         self._plain = block.snapshot.without_policies.segments
         self._found = matches_of_event(block.found, row)
+        self._rules = event.ranking.with_defaults(defaults)
+        self._ranking = LazySequence(len(self._found.event), partial(_match_at, self._plain, self._found, self._rules))
         self._with_policies = () if block.snapshot.with_policies is None else block.snapshot.with_policies.segments
         others = block.found.part(0, 0) if block.for_policies is None else block.for_policies.found
         self._for_policies = matches_of_event(others, row)
@@ -98,13 +105,13 @@ class EventResult:
         is_excluded = address.is_deleted or _fails_guard(subscription, self._event)
         points = None if is_excluded else match_subscription(subscription, self._event)
         id_ = subscription.id.encode()
-        expected = None if points is None else Match(id_, points)
+        expected = None if points is None else Match(id_, points, group_of(subscription.labels, self._rules))
         is_ranked = subscription.alert is None
         segments, found = (self._plain, self._found) if is_ranked else (self._with_policies, self._for_policies)
         places = _places(segments, found, address)
         scores = [int(found.score[place]) for place in places]
         if is_ranked:
-            violation = ranking_violation(expected, places, _ranking(segments, found), self._top)
+            violation = ranking_violation(expected, places, self._ranking, self._top, self._rules)
         else:
             violation = score_violation(expected, scores)
         if violation is None:
@@ -147,8 +154,10 @@ def _address_at(segments: Sequence[LiveSegment], found: MergedMatches, place: in
     return Address(segments[int(found.segment[place])], int(found.subscription[place]))
 
 
-def _ranking(segments: Sequence[LiveSegment], found: MergedMatches) -> Sequence[Match]:
-    return LazySequence(len(found.event), lambda at: Match(_address_at(segments, found, at).id, int(found.score[at])))
+def _match_at(segments: Sequence[LiveSegment], found: MergedMatches, rules: Ranking, place: int) -> Match:
+    address = _address_at(segments, found, place)
+    labels = None if rules.group_by is None else address.live.segment.rows.labels[address.ordinal]
+    return Match(address.id, int(found.score[place]), group_of(msgspec.json.decode(labels), rules) if labels else None)
 
 
 def _find(segments: Sequence[LiveSegment], id_: bytes) -> Iterator[Address]:

@@ -7,24 +7,15 @@ matches that reach alert policies changes this module.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from tocsin.index.reference.oracle import as_score
+from tocsin.index.reference.ranking import Match, find_rival, rank_key
+from tocsin.schemas.records import NO_RANKING, Ranking
 
 
-class Match(NamedTuple):
-    """A UTF-8 id with its fixed-point score."""
-
-    id: bytes
-    score: int
-
-
-def rank_key(match: Match) -> tuple[int, bytes]:
-    """Return the key by which an event's matches ascend."""
-    return -match.score, match.id
-
-
-def ranking_violation(expected: Match | None, places: Sequence[int], ranking: Sequence[Match], top: int) -> str | None:
+def ranking_violation(
+    expected: Match | None, places: Sequence[int], ranking: Sequence[Match], top: int, rules: Ranking = NO_RANKING
+) -> str | None:
     """Describe what is wrong with a ranking for a subscription without a policy, or return None.
 
     Parameters
@@ -35,16 +26,20 @@ def ranking_violation(expected: Match | None, places: Sequence[int], ranking: Se
         Its indices in the ranking.
     ranking, top
         The event's matches, and their limit; 0 means all.
+    rules
+        The event's groups and seed.
     """
-    if not places and expected is not None and 0 < top <= len(ranking) and rank_key(ranking[-1]) < rank_key(expected):
+    if not places and expected is not None and find_rival(expected, ranking, top, rules) is not None:
         return None
     if violation := score_violation(expected, [ranking[place].score for place in places]):
         return violation
     for place in places:
         if 0 < top <= place:
             return f"a match at rank {place + 1}, beyond the top {top}"
-        if place and rank_key(ranking[place - 1]) >= rank_key(ranking[place]):
+        if place and rank_key(ranking[place - 1], rules.seed) >= rank_key(ranking[place], rules.seed):
             return f"a match at rank {place + 1} that belongs before the previous one"
+        if find_rival(ranking[place], ranking, 0, rules) is not None:
+            return f"a match at rank {place + 1}, beyond the limit of {rules.group_limit or 1} for its group"
     return None
 
 

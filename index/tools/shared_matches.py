@@ -11,7 +11,7 @@ import msgspec
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.reference.oracle import match_subscription
 from tocsin.index.search.reader import Snapshot
-from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.records import NO_RANKING, Event, Subscription
 
 PAIRS_AT_ONCE = 5_000_000
 """Bounds the events × subscriptions of one block, and so its memory if everything matches."""
@@ -38,7 +38,7 @@ def find_shared_matches(snapshot: Snapshot, wanted: Subscription, events: Sequen
     others: list[Event] = []
     for event in events:
         is_match = match_subscription(wanted, event) is not None
-        (matched if is_match else others).append(msgspec.structs.replace(event, top=None))
+        (matched if is_match else others).append(msgspec.structs.replace(event, top=None, ranking=NO_RANKING))
     both = _count_matches(snapshot, matched)
     only_indexed = _count_matches(snapshot, others if both else [])
     return {

@@ -15,11 +15,11 @@ import numpy.typing as npt
 
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.reference.oracle import match_subscription
+from tocsin.index.reference.ranking import Match, rank_key
 from tocsin.index.search.merged_matches import MergedMatches
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.tools.live import Addresses, live_addresses, read_subscriptions
-from tocsin.index.tools.result_rule import Match, rank_key
-from tocsin.schemas.records import Event
+from tocsin.schemas.records import NO_RANKING, Event
 
 TOP_K = 10
 """The k of the top-k query that is compared with the full ranking."""
@@ -135,7 +135,9 @@ def verify_snapshot(
 
 
 def _block(events: Sequence[Event], top: int) -> EventBlock:
-    return EventBlock.from_events([msgspec.structs.replace(event, top=None) for event in events], top)
+    return EventBlock.from_events(
+        [msgspec.structs.replace(event, top=None, ranking=NO_RANKING) for event in events], top
+    )
 
 
 def _keys(segment: npt.NDArray[np.integer], ordinal: npt.NDArray[np.integer]) -> npt.NDArray[np.int64]:

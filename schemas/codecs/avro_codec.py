@@ -11,7 +11,8 @@ from fastavro import schemaless_writer
 
 from tocsin.schemas.codecs import avro_schemas
 from tocsin.schemas.codecs.avro_schemas import AvroReader, Registry, RegistryReaders, RegistryUnavailable
-from tocsin.schemas.codecs.event_parts import event_time, event_top, event_weight, event_weights, fill_default_weights
+from tocsin.schemas.codecs.event_parts import event_time, event_weight, event_weights, fill_default_weights
+from tocsin.schemas.codecs.event_ranking import read_top
 from tocsin.schemas.codecs.flatten import flatten_event
 from tocsin.schemas.codecs.json_codec import check_size
 from tocsin.schemas.codecs.json_event import record_too_large
@@ -138,6 +139,8 @@ class AvroSubscriptionDecoder:
 
 def encode_event_avro(event: Event) -> bytes:
     """Encode an event with ``event.avsc``, without a registry prefix. The event time is not encoded."""
+    if event.ranking:
+        raise ValidationError("event.top", "event.avsc has no groups and no seed; use JSON, or job settings", "$.top")
     weights = {name: _pairs(event.attributes[name], weights) for name, weights in event.weights.items()}
     record = {
         "attributes": {name: _one_or_list(values) for name, values in event.attributes.items()},
@@ -184,13 +187,9 @@ def _event(record: dict[str, Any], generic: bool, time: int | None, limits: Limi
     if not isinstance(members, dict):
         raise ValidationError("event.avro", f'a {GENERIC_EVENT} record must have a map named "attributes"', "$")
     attributes, source = flatten_event(members, limits)
-    return Event(
-        attributes,
-        _weights(record.get("weights"), attributes),
-        event_top(record.get("top"), "$.top"),
-        event_time(time),
-        source,
-    )
+    weights = _weights(record.get("weights"), attributes)
+    top, ranking = read_top(record.get("top"), "$.top")
+    return Event(attributes, weights, top, event_time(time), source, ranking)
 
 
 def _weights(members: Any, attributes: Mapping[str, tuple[Value, ...]]) -> dict[str, tuple[float, ...]]:

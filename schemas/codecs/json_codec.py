@@ -98,7 +98,7 @@ def decode_subscription(
         The record is invalid; ``docs/records.md`` lists the reason codes.
     """
     check_size(value, limits)
-    subscription, is_imported = _decode_cached(id, value, limits), False
+    subscription, is_imported = _decode_cached(id, value, limits, warn), False
     if subscription is None:
         subscription, is_imported = _decode_any(id, value, limits, warn)
     if warn is not None and not is_imported:
@@ -121,12 +121,12 @@ def _decode_any(id_: str, value: bytes, limits: Limits, warn: Warn | None) -> tu
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise json_error(error, value, "subscription") from None
     except RecursionError:
-        return _decode_deep(id_, value, limits), False
+        return _decode_deep(id_, value, limits, warn), False
     is_imported = members.filter is None and members.expression is None
     return to_subscription(id_, members, members.expression, limits, warn=warn), is_imported
 
 
-def _decode_cached(id_: str, value: bytes, limits: Limits) -> Subscription | None:
+def _decode_cached(id_: str, value: bytes, limits: Limits, warn: Warn | None) -> Subscription | None:
     """Decode a shallow, valid subscription in mode ``all`` through the leaf cache; return None for any other."""
     try:
         members = _raw_decoder.decode(value)
@@ -139,10 +139,10 @@ def _decode_cached(id_: str, value: bytes, limits: Limits) -> Subscription | Non
         return None
     if members == _RawSubscription(expression=members.expression) and known.magnitude <= WEIGHT_SUM_LIMIT:
         return Subscription(id_, known.node)  # no other field is set, so validation is complete
-    return to_subscription(id_, members, known.node, limits, known.magnitude)
+    return to_subscription(id_, members, known.node, limits, known.magnitude, warn)
 
 
-def _decode_deep(id_: str, value: bytes, limits: Limits) -> Subscription:
+def _decode_deep(id_: str, value: bytes, limits: Limits, warn: Warn | None) -> Subscription:
     """Decode a subscription that exceeds msgspec's recursion limit."""
     record = parse(value, "subscription", max_json_depth(limits))
     tree = record.pop("expression", None) if isinstance(record, dict) else None
@@ -150,7 +150,8 @@ def _decode_deep(id_: str, value: bytes, limits: Limits) -> Subscription:
         members = msgspec.convert(record, SubscriptionFields)
     except msgspec.ValidationError as error:
         raise subscription_error(error, record) from None
-    return to_subscription(id_, members, None if tree is None else expression_of(tree, "$.expression"), limits)
+    expression = None if tree is None else expression_of(tree, "$.expression")
+    return to_subscription(id_, members, expression, limits, warn=warn)
 
 
 def check_size(value: bytes, limits: Limits) -> None:

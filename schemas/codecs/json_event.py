@@ -9,7 +9,8 @@ from typing import Any
 
 import msgspec
 
-from tocsin.schemas.codecs.event_parts import event_time, event_top, event_weight, event_weights, fill_default_weights
+from tocsin.schemas.codecs.event_parts import event_time, event_weight, event_weights, fill_default_weights
+from tocsin.schemas.codecs.event_ranking import format_top, read_top
 from tocsin.schemas.codecs.flatten import flatten_event, restore_integer
 from tocsin.schemas.codecs.json_repair import repair_json
 from tocsin.schemas.codecs.json_syntax import parse
@@ -21,6 +22,9 @@ from tocsin.schemas.values import Value, ValueKey, value_key
 
 WEIGHTS = "$weights"
 TOP = "$top"
+
+_MAX_PREFIX = 256
+"""The weights below a longer name are not flattened, because each of them would copy that name."""
 
 _encode = msgspec.json.Encoder().encode
 _check_syntax = msgspec.json.Decoder(msgspec.Raw).decode
@@ -47,7 +51,8 @@ def decode_event(value: bytes, time: int | None = None, limits: Limits = DEFAULT
     -----
     ``$weights`` maps an attribute to one weight for all of its values, or to an object of per-value weights. A key in
     that object is the JSON text of a value: ``35``, ``true``, or ``"JFK"`` with its quotes. A string value without
-    such a key also matches its unquoted form, ``JFK``. Keys that match no value are ignored.
+    such a key also matches its unquoted form, ``JFK``. Keys that match no value are ignored. If the event has no value
+    under a name, the keys of its object are the names of nested fields instead.
     """
     if len(value) > limits.record_bytes:
         raise record_too_large(len(value), limits)
@@ -57,13 +62,9 @@ def decode_event(value: bytes, time: int | None = None, limits: Limits = DEFAULT
     weights = members.pop(WEIGHTS, None)
     top = members.pop(TOP, None)
     attributes, source = flatten_event(members, limits)
-    return Event(
-        attributes,
-        {} if weights is None else _resolve_weights(weights, attributes),
-        event_top(top, f"$.{TOP}"),
-        event_time(time),
-        source,
-    )
+    resolved = {} if weights is None else _resolve_weights(weights, attributes)
+    top, ranking = read_top(top, f"$.{TOP}")
+    return Event(attributes, resolved, top, event_time(time), source, ranking)
 
 
 def parse_document(value: bytes) -> Document:
@@ -107,8 +108,8 @@ def encode_event(event: Event) -> bytes:
         members[WEIGHTS] = {
             name: _weights_member(event.attributes[name], weights) for name, weights in event.weights.items()
         }
-    if event.top is not None:
-        members[TOP] = event.top
+    if (top := format_top(event)) is not None:
+        members[TOP] = top
     return _encode(members)
 
 
@@ -136,7 +137,22 @@ def _resolve_weights(members: Any, attributes: Mapping[str, tuple[Value, ...]]) 
             "per-value weights",
             f"$.{WEIGHTS}",
         )
-    return event_weights(members, attributes, f"$.{WEIGHTS}", dict, _weights_by_value)
+    return event_weights(_flatten_weights(members, attributes), attributes, f"$.{WEIGHTS}", dict, _weights_by_value)
+
+
+def _flatten_weights(members: dict[str, Any], attributes: Mapping[str, tuple[Value, ...]]) -> dict[str, Any]:
+    """Give dotted names to the weights that are nested like the event. Of equal names, the least nested wins."""
+    flat: dict[str, Any] = {}
+    level = list(members.items())
+    while level:
+        nested = []
+        for name, given in level:
+            if isinstance(given, dict) and name not in attributes and len(name) < _MAX_PREFIX:
+                nested += [(f"{name}.{key}", inner) for key, inner in given.items()]
+            else:
+                flat.setdefault(name, given)
+        level = nested
+    return flat
 
 
 def _weights_by_value(given: Mapping[str, Any], values: tuple[Value, ...], path: str) -> tuple[float, ...]:

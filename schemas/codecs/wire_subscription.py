@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
 from functools import lru_cache
@@ -13,6 +14,7 @@ from tocsin.schemas.alerts import parse_policy
 from tocsin.schemas.codecs.json_syntax import parse
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Expression
+from tocsin.schemas.filters.number_warnings import find_number_mistakes
 from tocsin.schemas.functions.instants import EPOCH, parse_instant, to_datetime
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import NO_LIMITS, Limits, describe_value
@@ -30,6 +32,7 @@ Warn = Callable[[str], None]
 """Receives a warning about a subscription that is valid, but may not mean what its author intended."""
 
 _TREE = "$.expression"
+_DATE: Final = re.compile(r"\d{4}-\d\d-\d\d")
 _IMPORT_OPTIONS: Final = {"dialect": "event_pattern", "mapping": "bool_query", "strict": "bool_query"}
 """The fields that qualify an imported filter, and the field that each belongs to."""
 
@@ -84,7 +87,7 @@ def to_subscription(
     magnitude
         If the tree is already validated, the sum of its weight magnitudes; otherwise None.
     warn
-        Called for each ambiguous part of a ``bool_query``.
+        Called for each ambiguous part of a ``bool_query``, and each value that is probably not read as it was meant.
 
     Raises
     ------
@@ -122,8 +125,12 @@ def to_subscription(
             raise ValidationError(error.code, error.message, f"$.{source}") from None
         raise _with_text_position(error, members.filter) from None
     if subscription.alert is not None and subscription.alert.until:
-        _check_until(subscription.alert.until, limits)
+        _check_until(subscription.alert.until, limits, warn)
     if warn is not None:
+        if members.filter is not None:
+            warnings += find_number_mistakes(members.filter, expression)
+        if isinstance(members.not_after, str) and _DATE.fullmatch(members.not_after):
+            warnings.append(describe_last_day(members.not_after))
         for message in warnings:
             warn(message)
     return subscription
@@ -137,9 +144,18 @@ def until_subscription(subscription: Subscription) -> Subscription | None:
     return Subscription(subscription.id, tree, not_before=subscription.not_before, not_after=subscription.not_after)
 
 
-def _check_until(text: str, limits: Limits) -> None:
+def describe_last_day(day: str) -> str:
+    """Return the warning for a date in ``not_after``."""
+    return (
+        f"not_after is the date {day}, so the subscription ends at midnight as that day begins; to include the day, "
+        f"write {day}T23:59:59.999999Z, or with your zone's offset instead of Z"
+    )
+
+
+def _check_until(text: str, limits: Limits, warn: Warn | None) -> None:
     try:
-        to_subscription("", SubscriptionFields(filter=text), None, limits)
+        prefixed = None if warn is None else lambda message: warn(f"in until, {message}")
+        to_subscription("", SubscriptionFields(filter=text), None, limits, warn=prefixed)
     except ValidationError as error:
         raise ValidationError(error.code, error.message, error.path.replace("$.filter", "$.alert.until")) from None
 
@@ -232,7 +248,7 @@ def _parse(text: str, limits: Limits, mode: Mode) -> tuple[Expression, float | N
 
     try:
         with CostMeter(limits):  # parsing compiles each pattern
-            return parse_filter(text, limits.filter_tokens), None
+            return parse_filter(text, limits.filter_tokens, mode), None
     except ValidationError as error:
         raise _in_filter(error) from None
 

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Expression, Not
+from tocsin.schemas.filters.group_weights import multiply_weights
 from tocsin.schemas.filters.printer import TEXT_LIMITS
 from tocsin.schemas.filters.shapes import MARKER, PredicateStep, Step, scan_connectives, split_literals
 from tocsin.schemas.filters.templates import Template, parse_template
@@ -19,6 +20,7 @@ from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Mode
 from tocsin.schemas.validation.check import MAX_INNER_DEPTH, ValidatedTree, validate_predicate
+from tocsin.schemas.validation.common import check_weight
 from tocsin.schemas.validation.cost import CostMeter
 
 CACHE_SIZE = 2**16
@@ -70,9 +72,12 @@ class FilterCache:
         meter: CostMeter | None = None
         for step in plan.steps:
             if type(step) is PredicateStep:
-                shape, first, stop = step
+                shape, first, stop, factor = step
                 key = (shape, *literals[first:stop])
                 known = self._predicates.get(key) or self._add_predicate(key)
+                if factor is not None:
+                    key = ("^", literals[factor], *key)
+                    known = self._predicates.get(key) or self._add_weighted(key, known.node)
                 operands.append(known.node)
                 leaves += known.leaves
                 magnitude += known.magnitude
@@ -107,6 +112,16 @@ class FilterCache:
             template = self._add_template(shape, literals)
         known = validate_predicate(template.bind(literals), self._limits, self._mode)
         self._reserve(len(shape) + sum(map(len, literals)))
+        self._predicates[key] = known
+        return known
+
+    def _add_weighted(self, key: tuple[str, ...], predicate: Expression) -> ValidatedTree:
+        check_weight(factor := float(key[1]), "")
+        weighted = multiply_weights(predicate, factor, self._mode)
+        if factor and weighted is predicate:
+            raise ValueError("the parser decides whether the group has a predicate that scores")
+        known = validate_predicate(weighted, self._limits, self._mode)
+        self._reserve(sum(map(len, key)))
         self._predicates[key] = known
         return known
 
@@ -147,5 +162,7 @@ def _unlimited_cache(analyser: str) -> FilterCache:
 
 def try_parse_cached(text: str) -> Expression | None:
     """Parse a filter made of predicates, "and", "or", "not" and parentheses; return None for any other text."""
+    if any(getattr(step, "factor", None) is not None for step in scan_connectives(split_literals(text)[0]) or ()):
+        return None  # the meaning of a group's weight depends on the mode
     parsed = _unlimited_cache(analyser()).parse(text)
     return None if parsed is None else parsed[0]

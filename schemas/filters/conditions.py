@@ -35,6 +35,7 @@ from tocsin.schemas.expression import (
 from tocsin.schemas.filters.like import like_leaf
 from tocsin.schemas.filters.operands import Instant, Operand, name_of, position_of, text_of, value_of
 from tocsin.schemas.filters.printer import TEXT_LIMITS
+from tocsin.schemas.validation.calendar import is_cyclic
 from tocsin.schemas.validation.check import check_expression
 
 TreeWithDepth: TypeAlias = tuple[Expression, int]
@@ -87,7 +88,8 @@ class Condition(NamedTuple):
         try:
             check_expression(leaf, TEXT_LIMITS, "")
         except ValidationError as error:
-            message = MESSAGES.get(error.code, error.message)
+            is_wrapped = error.code == "range.inverted" and is_cyclic(operand.attribute)
+            message = error.message if is_wrapped else MESSAGES.get(error.code, error.message)
             raise ValidationError(error.code, message, position_of(self.place(error.path, operand))) from None
         return (Not(leaf), 1) if self.negated else (leaf, 0)
 

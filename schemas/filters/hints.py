@@ -57,8 +57,8 @@ def _weight(context: ErrorContext) -> Diagnosis:
     if context.kind == "CIRCUMFLEX":
         return (
             "weights.position",
-            'a weight is not allowed here; one weight can follow a value or list of "=", "in" or "has", or any other '
-            "positive predicate, as in origin in ('JFK'^0.7, 'LGA')^0.2",
+            'a weight is not allowed here; one weight can follow a value or list of "=", "in" or "has", any other '
+            "positive predicate, or a group in parentheses, as in origin in ('JFK'^0.7, 'LGA')^0.2",
         )
     return None
 

@@ -17,13 +17,16 @@ from lark import Lark, Token, Transformer
 from lark.exceptions import UnexpectedInput
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, AtLeast, Element, Expression, Not, Or
+from tocsin.schemas.expression import And, AtLeast, Element, Expression, Not, Or, Range
 from tocsin.schemas.filters.conditions import Condition, ConditionRules, TreeWithDepth
+from tocsin.schemas.filters.group_weights import WeightedGroup, apply_group_weights
 from tocsin.schemas.filters.operands import Operand, OperandRules, name_of, position_of, value_of
 from tocsin.schemas.filters.printer import MAX_DEPTH, TEXT_LIMITS, format_filter
 from tocsin.schemas.filters.record_conditions import RecordConditionRules
 from tocsin.schemas.filters.syntax_errors import position_in, syntax_error
 from tocsin.schemas.limits import DEFAULT_LIMITS
+from tocsin.schemas.records import Mode
+from tocsin.schemas.validation.calendar import is_cyclic
 from tocsin.schemas.validation.check import check_expression
 
 __all__ = ["format_filter", "parse_filter"]
@@ -37,9 +40,10 @@ _TOKEN = re.compile(
 """An approximate lexer for counting tokens. A two-character operator counts twice, and a quoted name by its words."""
 
 _CONDITIONS: ContextVar[list[Condition] | None] = ContextVar("conditions", default=None)
+_MODE: ContextVar[Mode] = ContextVar("mode", default="all")
 
 
-def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens) -> Expression:
+def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens, mode: Mode = "all") -> Expression:
     """Parse a filter text into an expression tree.
 
     Each predicate is validated here, while its line and column are known. `tocsin.schemas.validation.check` enforces
@@ -51,6 +55,8 @@ def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens) -> Expre
         The filter. The parser is iterative, so deep nesting cannot overflow the stack.
     tokens
         The maximum number of tokens.
+    mode
+        The subscription's mode, which decides the predicates that a group's weight applies to.
 
     Raises
     ------
@@ -60,12 +66,14 @@ def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens) -> Expre
         leaf.
     """
     _check_length(text, tokens)
-    parser = _parser()
+    parser, outer_mode = _parser(), _MODE.set(mode)
     try:
         tree, _ = cast(TreeWithDepth, parser.parse(text))
     except UnexpectedInput:
         raise syntax_error(parser, text) from None
-    return tree
+    finally:
+        _MODE.reset(outer_mode)
+    return apply_group_weights(tree, mode) if "^" in text else tree
 
 
 def parse_with_conditions(text: str) -> tuple[Expression, list[Condition]]:
@@ -73,7 +81,7 @@ def parse_with_conditions(text: str) -> tuple[Expression, list[Condition]]:
     conditions: list[Condition] = []
     token = _CONDITIONS.set(conditions)
     try:
-        return parse_filter(text, len(text)), conditions
+        return parse_filter(text, len(text), "relaxed"), conditions  # in this mode, no range becomes two leaves
     finally:
         _CONDITIONS.reset(token)
 
@@ -110,7 +118,16 @@ class _Builder(OperandRules, RecordConditionRules, ConditionRules[TreeWithDepth]
     def leaf(self, operand: Operand, condition: Condition) -> TreeWithDepth:
         if (conditions := _CONDITIONS.get()) is not None:
             conditions.append(condition)
-        return condition.of(operand)
+        if _MODE.get() != "all" or not _wraps_around(operand, condition):
+            return condition.of(operand)
+        ends = Or((_without(condition, "lt", "le").of(operand)[0], _without(condition, "gt", "ge").of(operand)[0]))
+        return (Not(ends), 2) if condition.negated else (ends, 1)
+
+    def weighted_group(self, parts: list[Any]) -> TreeWithDepth:
+        (tree, depth), weight = parts
+        if conditions := _CONDITIONS.get():  # the leaves will not have the weights that their tokens give
+            conditions[0] = conditions[0]._replace(is_verbatim=False)
+        return cast(Expression, WeightedGroup(tree, weight)), depth
 
     def or_chain(self, parts: list[Any]) -> TreeWithDepth:
         return _joined(Or, parts[::2], parts[1])
@@ -130,7 +147,8 @@ class _Builder(OperandRules, RecordConditionRules, ConditionRules[TreeWithDepth]
 
     def enclosed(self, parts: list[Any]) -> TreeWithDepth:
         (keyword, subject, *inner), *weighed = parts
-        args, weight = tuple(tree for tree, _ in inner), float(weighed[0]) if weighed else None
+        args = tuple(apply_group_weights(tree, "all") for tree, _ in inner)
+        weight = float(weighed[0]) if weighed else None
         leaf = (
             Element(name_of(subject), args[0], weight)
             if keyword.type == "ANY"
@@ -142,6 +160,19 @@ class _Builder(OperandRules, RecordConditionRules, ConditionRules[TreeWithDepth]
             token = weighed[0] if error.path == ".weight" else subject if error.path.count(".") == 1 else keyword
             raise ValidationError(error.code, error.message, position_of(token)) from None
         return leaf, _deeper(max(depth for _, depth in inner), keyword)
+
+
+def _wraps_around(operand: Operand, condition: Condition) -> bool:
+    """Return whether a range of a part of a time, such as the hours from 22 to 2, ends in the next cycle."""
+    if condition.kind is not Range or not is_cyclic(operand.attribute):
+        return False
+    low, high = (condition.members.get(f"{end}e", condition.members.get(f"{end}t")) for end in "gl")
+    return low is not None and high is not None and isinstance(low, str) == isinstance(high, str) and bool(low > high)
+
+
+def _without(condition: Condition, *bounds: str) -> Condition:
+    members = {name: member for name, member in condition.members.items() if name not in bounds}
+    return condition._replace(members=members, negated=False)
 
 
 def _count(token: Token) -> int:

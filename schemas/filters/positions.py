@@ -80,6 +80,9 @@ class _PositionBuilder(OperandRules, RecordConditionRules, ConditionRules[_Posit
     def negated(self, parts: list[Any]) -> _Position:
         return self.function(parts)
 
+    def weighted_group(self, parts: list[Any]) -> _Position:
+        return cast(_Position, parts[0])
+
     def enclosed(self, parts: list[Any]) -> _Position:
         keyword, _, *inner = parts[0]
         return _Position(keyword, tuple(inner))

@@ -32,14 +32,19 @@ _UNUSUAL = re.compile(r"['\"`;]|--|/\*")
 """Syntax left to the parser: an unclosed quote, the semicolon, and comments, which can contain connectives."""
 
 _REST_OF_LIST = re.compile(r"[^()]*+\)")
+_GROUP_WEIGHT = re.compile(r"\s*+\^\s*+\x03")
 
 
 class PredicateStep(NamedTuple):
-    """Pushes the predicate with this shape, whose literals are those from ``first`` to ``stop``."""
+    """Pushes the predicate with this shape, whose literals are those from ``first`` to ``stop``.
+
+    ``factor`` is the place of the literal that weights a group around it.
+    """
 
     shape: str
     first: int
     stop: int
+    factor: int | None = None
 
 
 class ConnectiveStep(NamedTuple):
@@ -84,6 +89,10 @@ def scan_connectives(shape: str) -> list[Step] | None:
                 scan.add_predicate(shape[start : found.start()])
             elif not has_operand:
                 return None
+            if token == ")" and (weight := _GROUP_WEIGHT.match(shape, position)):
+                position = weight.end()
+                if not scan.add_group_weight():
+                    return None
             scan.end_operand(word)
             start, has_operand, is_in_between = -1, token == ")", False  # "&&" may have ended a "between"
             if not scan.levels:
@@ -91,7 +100,7 @@ def scan_connectives(shape: str) -> list[Step] | None:
         elif has_operand:
             return None
         elif start < 0 and token == "(":
-            scan.levels.append(_Level())
+            scan.levels.append(_Level(len(scan.steps)))
         elif start < 0 and word == "not" and not scan.levels[-1].is_negated:
             scan.levels[-1].is_negated = True
         else:
@@ -106,9 +115,10 @@ def scan_connectives(shape: str) -> list[Step] | None:
 
 
 class _Level:
-    """One level of parentheses: its finished branches, the operands of its open AND, and a pending NOT."""
+    """One level of parentheses: its first step, its finished branches, its open AND's operands, and a pending NOT."""
 
-    def __init__(self) -> None:
+    def __init__(self, first: int = 0) -> None:
+        self.first = first
         self.branches = 0
         self.conjuncts = 0
         self.is_negated = False
@@ -126,6 +136,16 @@ class _Scan:
         first = self._literals
         self._literals += len(MARKER.findall(shape))
         self.steps.append(PredicateStep(shape.strip(), first, self._literals))
+
+    def add_group_weight(self) -> bool:
+        """Give the next literal to the predicates of the open level. Return False if one has a factor already."""
+        for place in range(self.levels[-1].first, len(self.steps)):
+            if isinstance(step := self.steps[place], PredicateStep):
+                if step.factor is not None:
+                    return False
+                self.steps[place] = step._replace(factor=self._literals)
+        self._literals += 1
+        return True
 
     def end_operand(self, follower: str) -> None:
         """Count the last operand, which "and", "or" or a closing parenthesis follows."""

@@ -10,6 +10,7 @@ import math
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, tzinfo
 from difflib import get_close_matches
+from functools import lru_cache
 from operator import attrgetter
 from types import MappingProxyType
 from typing import Final, NamedTuple
@@ -37,6 +38,8 @@ Args = tuple[Value, ...]
 CALENDAR_PARTS: Final = ("year", "month", "day", "hour", "minute", "second", "weekday", "week")
 """The functions that extract a part of a time."""
 
+TIME_OF_DAY: Final = "time_of_day"
+"""The function that gives the hour and the minute of a time as text, such as ``06:15``."""
 
 AGE_UNITS: Final = {"seconds": 10**6, "minutes": 60 * 10**6, "hours": 3600 * 10**6, "days": 86_400 * 10**6}
 """The microseconds in each unit of ``age``."""
@@ -216,17 +219,30 @@ def _zone(args: Args) -> tzinfo | None:
     return find_zone(str(args[0])) if args else None
 
 
+def _local_time(text: str, args: Args) -> datetime | None:
+    zone = _zone(args)
+    microseconds = parse_instant(text, zone)
+    return None if microseconds is None else to_datetime(microseconds, zone or UTC)
+
+
+_recent_local_time = lru_cache(128)(_local_time)
+"""A daypart reads several parts of one time, in the zone of each advertiser."""
+
+_SHORT_TIME: Final = 100
+"""Longer texts are not kept in the cache."""
+
+
 def _calendar(name: str) -> Function:
-    iso: dict[str, Callable[[datetime], int]] = {
+    computed: dict[str, Callable[[datetime], Value]] = {
         "weekday": datetime.isoweekday,
         "week": lambda time: time.isocalendar().week,
+        TIME_OF_DAY: lambda time: f"{time.hour:02}:{time.minute:02}",
     }
-    read = iso.get(name, attrgetter(name))
+    read = computed.get(name, attrgetter(name))
 
     def apply(value: Value, args: Args) -> tuple[Value, ...]:
-        zone = _zone(args)
-        microseconds = parse_instant(str(value), zone)
-        time = None if microseconds is None else to_datetime(microseconds, zone or UTC)
+        text = str(value)
+        time = (_recent_local_time if len(text) <= _SHORT_TIME else _local_time)(text, args)
         return () if time is None else (read(time),)
 
     return Function(str, f"{name}(attribute[, zone])", _optional_zone, apply, takes_instant=True)
@@ -281,7 +297,7 @@ PUBLIC_FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
         "length": _textual("length(attribute)", len),
         "unaccent": _textual("unaccent(attribute)", words.unaccent),
         "words": Function(str, "words(attribute)", _no_args, lambda text, args: texts.tokens(str(text), "words")),
-        **{part: _calendar(part) for part in CALENDAR_PARTS},
+        **{part: _calendar(part) for part in (*CALENDAR_PARTS, TIME_OF_DAY)},
         "to_time": Function(str, "to_time(attribute[, zone])", _optional_zone, _to_time, takes_instant=True),
         "period_start": Function(str, "period_start(attribute)", _no_args, _period_start, takes_instant=True),
         "age": Function(str, "age(attribute[, unit])", _optional_unit, _no_result, Reads.TIME, takes_instant=True),

@@ -107,6 +107,12 @@ def _check_words(field: Field, values: list[Any], path: str, context: Context) -
 
 def _range(field: Field, options: Options, path: str, context: Context) -> Expression:
     """Convert a range query. As in Elasticsearch, a later option replaces what an earlier one set for the same end."""
+    if "relation" in options and get_choice(options, "relation", ("intersects",), "", path) and field.kind is None:
+        context.note_ambiguity(
+            f"relation applies only to a range field, such as integer_range, but {field.name!r:.60} is read as single "
+            "values; for a range field, query its bounds gte and lte as fields, and otherwise remove relation",
+            path,
+        )
     ends: dict[str, Any] = {"g": None, "l": None}
     inclusive = {"g": True, "l": True}
     for name, value in options.items():
@@ -185,7 +191,7 @@ def _weight(options: Options, path: str, context: Context) -> float | None:
 LEAVES: Final[dict[str, tuple[Callable[[Field, Options, str, Context], Expression], tuple[str, ...]]]] = {
     "term": (_term, ("value", "case_insensitive", "boost")),
     "terms": (_terms, ("value", "boost")),
-    "range": (_range, (*BOUNDS, "from", "to", "include_lower", "include_upper", "format", "time_zone")),
+    "range": (_range, (*BOUNDS, "from", "to", "include_lower", "include_upper", "format", "time_zone", "relation")),
     "prefix": (_prefix, ("value", "case_insensitive")),
     "wildcard": (_wildcard, ("value", "wildcard", "case_insensitive")),
     "regexp": (_regexp, ("value", "case_insensitive")),

@@ -35,7 +35,7 @@ _DEFAULTS: Final[dict[str, tuple[Any, ...]]] = {
 }
 """Options that are supported only with their default values. Strings are compared in lower case."""
 
-_EXPLICIT: Final = ("analyzer", "lenient")
+_EXPLICIT: Final = ("analyzer", "lenient", "relation")
 """Options whose default depends on the fields, so that they count wherever they are supported."""
 
 _AMOUNT: Final = r"-?[0-9]{1,9}%?"

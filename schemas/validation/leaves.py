@@ -10,6 +10,7 @@ from tocsin.schemas.expression import (
     Cidr,
     Contains,
     ContainsAll,
+    Derive,
     EndsWith,
     EqualsSet,
     Exists,
@@ -28,7 +29,7 @@ from tocsin.schemas.expression import (
     Within,
 )
 from tocsin.schemas.functions.addresses import network_bounds, parse_network
-from tocsin.schemas.functions.derived import USE_AGE
+from tocsin.schemas.functions.derived import TIME_OF_DAY, USE_AGE
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.functions.texts import fold, glob_ignoring_case, glob_regex, keyword_problem
@@ -36,6 +37,7 @@ from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.limits import Limits, describe_value
 from tocsin.schemas.records import Mode
 from tocsin.schemas.traits import Evaluation
+from tocsin.schemas.validation.calendar import check_time_of_day, is_cyclic
 from tocsin.schemas.validation.common import (
     Bound,
     check_attribute,
@@ -73,7 +75,9 @@ def check_leaf(leaf: Leaf, limits: Limits, mode: Mode | None) -> float:
     if leaf.traits.evaluation is Evaluation.SIDE_INDEX:
         check_record_leaf(cast("RecordLeaf", leaf), limits)
         return _check_leaf_weight(leaf, mode)
-    check_attribute(cast("ValueLeaf", leaf).attribute, limits)
+    check_attribute(attribute := cast("ValueLeaf", leaf).attribute, limits)
+    if type(attribute) is Derive and attribute.function == TIME_OF_DAY:
+        check_time_of_day(leaf)
     magnitude = _CHECKS[type(leaf)](leaf, limits)
     return _check_leaf_weight(leaf, mode) if magnitude is None else magnitude
 
@@ -149,6 +153,13 @@ def _check_range(leaf: Range, limits: Limits) -> None:
             "range.type",
             f"one bound is a string and the other a number ({lower[0]!r:.60} and {upper[0]!r:.60}); use two numbers or "
             "two strings",
+            f".{upper[1]}",
+        )
+    if is_cyclic(leaf.attribute) and _identity(lower[0]) > upper[0]:
+        raise ValidationError(
+            "range.inverted",
+            f'the range from {lower[0]!r:.60} to {upper[0]!r:.60} wraps around, which only a filter text in mode "all" '
+            'can do; write its two ends as two ranges joined by "or"',
             f".{upper[1]}",
         )
     check_order(lower, upper, parse_instant if leaf.type == "time" else _identity)

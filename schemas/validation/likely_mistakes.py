@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from tocsin.schemas.expression import Attribute, Derive, Expression, Glob, Matches
 from tocsin.schemas.predicates import iterate_leaves
+from tocsin.schemas.validation.calendar import describe_impossible_part
 
 MAX_WARNINGS: Final = 5
 
@@ -35,7 +36,7 @@ def find_likely_mistakes(expression: Expression) -> list[str]:
             if name is not None and not (type(name) is str and name.isidentifier()):
                 if message := describe_position(name):
                     messages[message] = None
-                if field == "attribute" and type(name) is Derive and (message := _wrong_case(leaf, name)):
+                if field == "attribute" and type(name) is Derive and (message := _impossible_result(leaf, name)):
                     messages[message] = None
         if type(leaf) is Glob and (message := _backslash(leaf.pattern)):
             messages[message] = None
@@ -64,6 +65,10 @@ def _backslash(pattern: str) -> str | None:
         f"in a glob pattern, the backslash before {found[1]!r} escapes that character and matches nothing itself; "
         "to match a backslash, write \\\\"
     )
+
+
+def _impossible_result(leaf: Any, attribute: Derive) -> str | None:
+    return describe_impossible_part(leaf, attribute.function) or _wrong_case(leaf, attribute)
 
 
 def _wrong_case(leaf: Any, attribute: Derive) -> str | None:

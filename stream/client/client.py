@@ -14,8 +14,9 @@ import msgspec
 from confluent_kafka import Message
 
 from tocsin.index.api import conversion
-from tocsin.index.api.conversion import EventInput, JsonText
+from tocsin.index.api.conversion import EventInput, JsonText, warn_of_repeated_ids
 from tocsin.index.api.results import Incident, Subscription
+from tocsin.index.api.subscription_records import iterate_subscriptions
 from tocsin.index.api.tables import Table, iterate_rows
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.texts import analyser
@@ -364,13 +365,15 @@ class Client(Closeable):
         return receipt
 
     def _new_set(self, given: Iterable[Subscription | tuple[str, Body]] | Mapping[str, Body]) -> replacement.NewSet:
-        new = replacement.NewSet(self.settings)
-        for id_, body in given.items() if isinstance(given, Mapping) else map(_as_pair, given):
+        new, ids = replacement.NewSet(self.settings), []
+        for id_, body in map(_as_pair, iterate_subscriptions(given)):
+            ids.append(id_)
             try:
                 value = encoding.subscription_value(body, {})
                 new.add(encoding.check_subscription(id_, value, self.settings, partial(_warn, id_)), value)
             except ValidationError as error:
                 raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
+        warn_of_repeated_ids(ids)
         return new
 
 

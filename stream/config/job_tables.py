@@ -90,6 +90,18 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         Annotated[int, Meta(ge=0, le=TOP_LIMIT)],
         Meta(description="Top-k limit on the matches of an event that has no $top. 0 returns all matches."),
     ] = 0
+    group_by: Annotated[
+        Annotated[str, Meta(min_length=1)] | None,
+        Meta(
+            description="A label. An event gets at most job.group_limit matches for each of its values, before top-k."
+        ),
+    ] = None
+    group_limit: Annotated[
+        Annotated[int, Meta(ge=1, le=TOP_LIMIT)], Meta(description="The most matches of an event in one group.")
+    ] = 1
+    rotate_ties: Annotated[
+        bool, Meta(description="Whether equal scores are ordered by a hash of the id and the event's position.")
+    ] = False
     emit: Annotated[
         Literal["match", "event"],
         Meta(

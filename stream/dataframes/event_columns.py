@@ -37,8 +37,8 @@ def event_json(events: DataFrame, json: str | Column | None, columns: Sequence[s
     if isinstance(columns, str):
         raise TypeError(f"columns must be a list of names, such as [{columns!r}]")
     with _unambiguous_names():
-        schema = events.schema if columns is None else events.select(*map(_named, dict.fromkeys(columns))).schema
-        text = sf.to_json(_json_struct(schema, _named), JSON_OPTIONS).cast("binary")
+        schema = events.schema if columns is None else events.select(*map(named_column, dict.fromkeys(columns))).schema
+        text = sf.to_json(_json_struct(schema, named_column), JSON_OPTIONS).cast("binary")
         _ = events.select(text).schema  # Spark Connect would otherwise resolve the names only when the query runs
     return text
 
@@ -55,6 +55,12 @@ def event_time(events: DataFrame, time: str | Column | None) -> Column:
     if time is None:
         return sf.unix_micros(sf.current_timestamp())
     return sf.unix_micros(_typed(events, time, "time", ("timestamp",), "convert it with try_to_timestamp"))
+
+
+def event_seed(events: DataFrame, seed: str | Column) -> Column:
+    """Return each event's seed as the bytes of its text."""
+    kinds = ("string", "long", "integer", "short", "byte")
+    return _typed(events, seed, "seed", kinds, "cast it to string").cast("string").cast("binary")
 
 
 def _typed(events: DataFrame, given: str | Column, argument: str, kinds: Sequence[str], remedy: str) -> Column:
@@ -80,7 +86,7 @@ def _unambiguous_names() -> Iterator[None]:
         ) from error
 
 
-def _named(name: str) -> Column:
+def named_column(name: str) -> Column:
     """Return the top-level column with exactly this name, even if it contains dots."""
     return sf.col(f"`{name.replace('`', '``')}`")
 

@@ -12,10 +12,11 @@ from pyspark.sql import functions as sf
 from tocsin.index.api.conversion import to_top
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.storage.directory import AnyPath
+from tocsin.schemas.codecs.event_ranking import to_ranking
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
-from tocsin.stream.dataframes.event_columns import event_json, event_time
+from tocsin.stream.dataframes.event_columns import event_json, event_seed, event_time
 from tocsin.stream.dataframes.index_source import IndexSource
 from tocsin.stream.dataframes.row_matcher import ERROR, MATCHES, SPARK_RESULT, RowMatcher
 from tocsin.stream.dataframes.subscription_rows import ErrorHandler, build_matcher
@@ -33,6 +34,9 @@ def match(
     time: str | Column | None = None,
     on_error: ErrorHandler | None = None,
     limits: Limits = DEFAULT_LIMITS,
+    group_by: str | None = None,
+    group_limit: int | None = None,
+    seed: str | Column | None = None,
 ) -> DataFrame:
     """Return every row of ``events`` with two more columns, ``matches`` and ``match_error``.
 
@@ -61,6 +65,10 @@ def match(
         Called during this call with the id and the error of each invalid row of ``subscriptions``, which is skipped.
     limits
         The size limits of events and of the rows of ``subscriptions``.
+    group_by, group_limit
+        A label, and the maximum number of matches for each of its values, by default 1. It applies before ``top``.
+    seed
+        A string or integer column, such as the event's id. Ties are ordered by a hash of its value and the id.
 
     Raises
     ------
@@ -77,8 +85,9 @@ def match(
     for name in events.columns:
         if name.lower() in (MATCHES, ERROR):
             raise TocsinError(f"the events already have a column {name!r}, which the result needs; rename it")
-    arguments = event_json(events, json, columns), event_time(events, time)
-    limit = to_top(top)
+    seeds = sf.lit(None).cast("binary") if seed is None else event_seed(events, seed)
+    arguments = event_json(events, json, columns), event_time(events, time), seeds
+    limit, ranking = to_top(top), to_ranking(group_by, group_limit, None)
     if isinstance(subscriptions, DataFrame):
         subscriptions = build_matcher(subscriptions, limits, on_error)
     source = IndexSource.of(subscriptions)
@@ -88,9 +97,9 @@ def match(
             f"have one ({source.policies:,}); to apply them, use the job or tocsin.Matcher.notify",
             stacklevel=2,
         )
-    matcher = RowMatcher(source.for_session(events.sparkSession), limit, limits, analyser())
+    matcher = RowMatcher(source.for_session(events.sparkSession), limit, limits, analyser(), ranking)
 
-    def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array]]) -> Iterator[pa.Array]:
+    def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array, pa.Array]]) -> Iterator[pa.Array]:
         return matcher.match_batches(batches)
 
     # A column function, unlike mapInArrow, keeps watermarks and leaves the other columns in the JVM. If it were

@@ -20,6 +20,7 @@ from tocsin.index.events.event_block import NO_TIME, EventBlock
 from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.schemas.limits import Limits
+from tocsin.schemas.records import NO_RANKING, Ranking
 from tocsin.schemas.values import SCORE_SCALE
 from tocsin.stream.dataframes.index_source import IndexSource
 
@@ -50,16 +51,27 @@ class RowMatcher:
     top: int
     limits: Limits
     analyser: str
+    ranking: Ranking = NO_RANKING
 
-    def match_batches(self, batches: Iterator[tuple[pa.Array, pa.Array]]) -> Iterator[pa.Array]:
-        """Yield one `SPARK_RESULT` for each row of JSON text and time, in order."""
+    def match_batches(self, batches: Iterator[tuple[pa.Array, ...]]) -> Iterator[pa.Array]:
+        """Yield one `SPARK_RESULT` for each row of JSON text, time and optionally seed, in order."""
         set_analyser(self.analyser)
         snapshot = self.source.open()
         decoder = EventDecoder(projection_of(snapshot), self.limits)
-        for texts, times in batches:
+        for texts, times, *seeds in batches:
             for start in range(0, len(texts), EVENTS_PER_BLOCK):
                 rows = slice(start, start + EVENTS_PER_BLOCK)
-                yield from _match(snapshot, *self._decode(decoder, texts[rows].to_pylist(), times[rows]))
+                block, errors = self._decode(decoder, texts[rows].to_pylist(), times[rows])
+                rankings = self._rankings(seeds[0][rows] if seeds else pa.nulls(len(errors)), errors)
+                yield from _match(snapshot, block.with_rankings(rankings), errors)
+
+    def _rankings(self, seeds: pa.Array, errors: _Errors) -> list[Ranking]:
+        """Return the default ranking of each valid row, or none if there are no rules."""
+        if not self.ranking and seeds.null_count == len(seeds):
+            return []
+        valid = (seed for seed, error in zip(seeds.to_pylist(), errors, strict=True) if error is None)
+        texts = (None if seed is None else seed.decode(errors="replace") for seed in valid)
+        return [Ranking(self.ranking.group_by, self.ranking.group_limit, text) for text in texts]
 
     def _decode(self, decoder: EventDecoder, texts: list[bytes | None], times: pa.Array) -> tuple[EventBlock, _Errors]:
         """Return the block of the valid rows, and each row's error."""

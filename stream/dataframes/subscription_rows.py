@@ -10,10 +10,10 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as sf
 
 from tocsin.index.api.matcher import Matcher
-from tocsin.index.api.tables import read_policy_cell
+from tocsin.index.api.subscription_records import LABEL_PREFIX, read_fields
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import Limits
-from tocsin.stream.dataframes.event_columns import JSON_OPTIONS, require_distinct
+from tocsin.stream.dataframes.event_columns import JSON_OPTIONS, named_column, require_distinct
 
 ErrorHandler = Callable[[str, ValidationError], object]
 
@@ -58,7 +58,7 @@ def build_matcher(subscriptions: DataFrame, limits: Limits, on_error: ErrorHandl
             raise TocsinError(f"several subscriptions have the id {id_!r:.80}; keep one row for each id")
         seen.add(id_)
         try:
-            matcher.add_many([(id_, body | {"alert": read_policy_cell(body.get("alert"))})])
+            matcher.add_many([(id_, read_fields(body))])
         except ValidationError as error:
             if on_error is None:
                 raise
@@ -75,7 +75,7 @@ def _check_columns(subscriptions: DataFrame) -> None:
     names = subscriptions.columns
     require_distinct(names, "the subscriptions")
     # An ignored column could be a misspelt not_after, and the subscription would never expire.
-    unknown = [name for name in names if name not in ("id", *FIELDS)]
+    unknown = [name for name in names if name not in ("id", *FIELDS) and not name.startswith(LABEL_PREFIX)]
     if unknown or "id" not in names or not set(names).intersection(CONDITIONS):
         raise TocsinError(
             f"the subscriptions have the columns {', '.join(names)}; select id, one of {', '.join(CONDITIONS)}, and "
@@ -85,7 +85,7 @@ def _check_columns(subscriptions: DataFrame) -> None:
 
 def _rows(subscriptions: DataFrame) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield each id, empty if it is null, with its record."""
-    body = sf.struct(*(name for name in subscriptions.columns if name != "id"))
+    body = sf.struct(*(named_column(name) for name in subscriptions.columns if name != "id"))
     table = subscriptions.select(sf.col("id").cast("string"), sf.to_json(body, JSON_OPTIONS).cast("binary")).toArrow()
     for batch in table.to_batches():
         for id_, text in zip(batch[0].to_pylist(), batch[1].to_pylist(), strict=True):

@@ -25,7 +25,7 @@ REPRODUCED_SETTINGS = (
     "topics.events",
     "events.format",
     "matching.analyser",
-    "job.top",
+    *(f"job.{name}" for name in ("top", "group_by", "group_limit", "rotate_ties")),
     *(f"limits.{name}" for name in ("record_bytes", "depth", "list_length", "attribute_length")),
 )
 """The settings, besides paths and the registry, that decide where an event is and what its result is."""

@@ -32,6 +32,7 @@ from tocsin.stream.startup.config_checks import event_decoding, notification_enc
 from tocsin.stream.startup.preparation import StartupState
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.workers.indexer import IndexTask
+from tocsin.stream.workers.match_task import JobRanking
 from tocsin.stream.workers.matcher import MatchTask
 from tocsin.stream.workers.spool import SpoolPlan, clear, inline_share
 
@@ -161,6 +162,7 @@ class QueryPlans:
             topic=topic,
             decoding=event_decoding(self.settings),
             top=job.top,
+            ranking=JobRanking.of(job),
             emit=job.emit,
             include_event=job.include_event,
             spool=spool,

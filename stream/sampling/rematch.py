@@ -19,7 +19,7 @@ from tocsin.stream.client.reader import headers_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.sampling.recent_events import Sample, decode_records, read_offsets
 from tocsin.stream.startup.config_checks import event_decoding
-from tocsin.stream.workers.match_task import MatchTask
+from tocsin.stream.workers.match_task import JobRanking, MatchTask
 from tocsin.stream.workers.matcher import decode_block, match_block
 from tocsin.stream.workers.ratifier import Answered
 from tocsin.stream.workers.record_headers import COLUMN_TYPE
@@ -50,8 +50,10 @@ def rematch(settings: Settings, snapshot: Snapshot, at: Position, id_: str | Non
     own = [row for row, record in enumerate(records) if record.offset() == at.offset]
     if not own:
         raise TocsinError(f"there is no record at {at}; check topics.events, and that retention has not deleted it")
-    decoding, unused = event_decoding(settings), SpoolPlan("", 0)
-    task = MatchTask("", snapshot.version, at.topic, decoding, settings.job.top, "match", False, unused)
+    decoding, unused, ranking = event_decoding(settings), SpoolPlan("", 0), JobRanking.of(settings.job)
+    task = MatchTask(
+        "", snapshot.version, at.topic, decoding, settings.job.top, "match", False, unused, ranking=ranking
+    )
     sample, _ = decode_records(settings, [records[own[0]]])
     batch, report = _to_batch(records), VerificationReport(complete=True)
     for shard in _shards(snapshot, id_):

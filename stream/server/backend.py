@@ -16,6 +16,7 @@ from fastapi import Depends, Request
 
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.results import Incident
+from tocsin.index.search.reader import Snapshot
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.client import Client
 from tocsin.stream.client.sharing import Lazy, SharedCall
@@ -123,6 +124,10 @@ class Backend:
         matcher = self._matcher()
         matcher.refresh()
         return matcher
+
+    def snapshot(self) -> Snapshot:
+        """Return the latest version of the index, whose segments are those of `matcher`."""
+        return self.matcher()._current(())[0]
 
 
 async def _backend_of(request: Request) -> Backend:

@@ -1,5 +1,6 @@
 """The routes that match, explain and preview. None of them writes to Kafka."""
 
+from contextlib import suppress
 from datetime import datetime
 from http import HTTPStatus
 from typing import Annotated, Any
@@ -11,11 +12,12 @@ from tocsin.index.api import conversion
 from tocsin.index.api.results import Match
 from tocsin.index.explain.explanation import explain as explain_match
 from tocsin.index.explain.json_output import explanation_to_dict
+from tocsin.index.explain.place import place_in_job
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.wire_subscription import until_subscription
-from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import NO_LIMITS
-from tocsin.schemas.records import Event
+from tocsin.schemas.records import Event, Ranking
 from tocsin.schemas.validation.policy_warnings import find_policy_mistakes
 from tocsin.stream.common import deadline
 from tocsin.stream.sampling.preview_report import PreviewReport, flat_attributes, report_preview
@@ -24,12 +26,14 @@ from tocsin.stream.server.backend import Backend, BackendParameter
 from tocsin.stream.server.request_rules import OptionalTimeout
 from tocsin.stream.server.subscription_routes import SubscriptionRecord, require_subscription
 from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, decode_body, json_response
+from tocsin.stream.workers.match_task import JobRanking
 
 PREVIEW_SECONDS = 2.0
 
 router = APIRouter(tags=["matching"])
 
 Time = Annotated[datetime | None, Query(description="The event time, with a time zone. Default: now.")]
+Seed = Annotated[str | None, Query(description="Orders equal scores by a hash of this text and the id.")]
 
 
 class Matches(msgspec.Struct):
@@ -70,22 +74,32 @@ def match(
     body: Body,
     top: Annotated[int | None, Query(description="The top-k limit. Default: job.top.")] = None,
     time: Time = None,
+    group_by: Annotated[str | None, Query(description="The label that groups matches. Default: job.group_by.")] = None,
+    group_limit: Annotated[int | None, Query(description="The matches per group. Default: job.group_limit.")] = None,
+    seed: Seed = None,
 ) -> Response:
     """Match the event in the body against the latest index. Nothing is sent, and alert policies are ignored."""
     limit = (backend.settings.job.top or None) if top is None else top
-    return json_response(Matches(backend.matcher().match(body, top=limit, time=time)))
+    rules = Ranking(group_by, group_limit).with_defaults(JobRanking.of(backend.settings.job).with_seed(seed))
+    return json_response(Matches(backend.matcher().match(body, top=limit, time=time, **msgspec.structs.asdict(rules))))
 
 
 @router.post("/explain", **SCHEMAS.route(ExplainResponse, ExplainRequest))
-def explain(backend: BackendParameter, body: Body, time: Time = None, timeout: OptionalTimeout = None) -> Response:
+def explain(
+    backend: BackendParameter, body: Body, time: Time = None, timeout: OptionalTimeout = None, seed: Seed = None
+) -> Response:
     """Explain why a subscription does or does not match an event. An event from a topic has its record's time."""
     request = decode_body(_explain_decoder, body)
     event = _event_of(backend, request, time)
     backend.require_brokers(timeout)
     subscription = conversion.to_subscription_record(require_subscription(backend, request.subscription), NO_LIMITS)
-    return json_response(
-        ExplainResponse(explanation_to_dict(explain_match(subscription, event)), flat_attributes(event))
-    )
+    explanation, ranking, at = explain_match(subscription, event), JobRanking.of(backend.settings.job), request.position
+    defaults = ranking.at(at.topic, at.partition, at.offset) if at and seed is None else ranking.with_seed(seed)
+    fields, top = explanation_to_dict(explanation), backend.settings.job.top
+    if explanation.matches and (top or event.top or defaults or event.ranking):
+        with suppress(TocsinError):  # the explanation itself needs no index
+            fields |= place_in_job(backend.snapshot(), subscription, event, top, defaults).to_dict()
+    return json_response(ExplainResponse(fields, flat_attributes(event)))
 
 
 @router.post("/preview", **SCHEMAS.route(PreviewReport, SubscriptionRecord))

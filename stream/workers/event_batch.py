@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
@@ -122,7 +123,11 @@ def decode_batch(task: MatchTask, batch: pa.RecordBatch, projection: Projection,
     else:
         block = builder.build(rows, events, time, task.top)
     copied = [records.encode_copied(row) for row in rows.tolist()] if task.encoding.headers else []
-    return EventBatch(rows, records.take(rows), block, events, letters, copied)
+    valid = records.take(rows)
+    if task.ranking.is_set:
+        positions = (valid.column(name).to_numpy().tolist() for name in ("partition", "offset"))
+        block = block.with_rankings(list(map(partial(task.ranking.at, task.topic), *positions)))
+    return EventBatch(rows, valid, block, events, letters, copied)
 
 
 class _Records:

@@ -10,11 +10,37 @@ import pyarrow as pa
 
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import MergedMatches, Snapshot
-from tocsin.schemas.records import DeadLetter, Event
+from tocsin.schemas.records import DeadLetter, Event, Ranking
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.workers import spool
 from tocsin.stream.workers.decoding import Decoding
 from tocsin.stream.workers.encoding import Encoding, NotificationEncoder, notification_encoder
+
+
+class JobRanking(msgspec.Struct, frozen=True):
+    """The settings of the same names, which apply unless an event's ``$top`` has its own."""
+
+    group_by: str | None = None
+    group_limit: int = 1
+    rotate_ties: bool = False
+
+    @classmethod
+    def of(cls, job: object) -> JobRanking:
+        """Read the table ``job`` of the settings."""
+        return msgspec.convert(job, cls, from_attributes=True)
+
+    @property
+    def is_set(self) -> bool:
+        """Whether any setting differs from its default."""
+        return self != JobRanking()
+
+    def with_seed(self, seed: str | None) -> Ranking:
+        """Return the default ranking of an event that has this seed."""
+        return Ranking(self.group_by, None if self.group_limit == 1 else self.group_limit, seed)
+
+    def at(self, topic: str, partition: int, offset: int) -> Ranking:
+        """Return the default ranking of the event at a position, which is the same in a replay."""
+        return self.with_seed(f"{topic}/{partition}/{offset}" if self.rotate_ties else None)
 
 
 class MatchTask(msgspec.Struct, frozen=True):
@@ -40,6 +66,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     encoding: Encoding = Encoding()
     ratify: bool = False
     hides_unmatched: bool = False
+    ranking: JobRanking = JobRanking()
 
     @property
     def encoder(self) -> NotificationEncoder:

@@ -49,7 +49,8 @@ class Answered(NamedTuple):
         record = self.records.slice(int(self.rows[row]), 1)
         key, value, millis = (record.column(name)[0].as_py() for name in ("key", "value", "millis"))
         event, _ = decode_record(task.decoding, task.topic, key, value, BatchHeaders(record)[0], millis)
-        return EventResult(self.result, row, event, task.top)
+        defaults = task.ranking.at(task.topic, record["partition"][0].as_py(), record["offset"][0].as_py())
+        return EventResult(self.result, row, event, task.top, defaults)
 
 
 class Ratifier:

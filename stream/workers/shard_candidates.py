@@ -1,8 +1,11 @@
 """The first stage of sharded matching: matches a partition's events against one shard and emits rows to shuffle.
 
 Every shard sees every event. Rows are shuffled by the event's partition and sorted by `ORDER`. For each event that puts
-dead letters first, then heads, then the matches of all shards by descending score and ascending id (UTF-8 bytes). The
-sort is therefore an exact merge, and Spark can spill it to disk.
+dead letters first, then heads, then the matches of all shards by descending score and ascending id (UTF-8 bytes), which
+follows the tie key if the event has a seed. The sort is therefore an exact merge, and Spark can spill it to disk.
+
+Each shard applies the limit per group, and the merge applies it again. A match that its own shard drops has enough
+better matches before it in the whole index too, so none is lost.
 """
 
 from __future__ import annotations
@@ -15,10 +18,12 @@ import numpy as np
 import pyarrow as pa
 
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.events.lazy import take_items
+from tocsin.index.search.selection import Rules, sort_keys
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
-from tocsin.schemas.records import DeadLetter
+from tocsin.schemas.records import NO_RANKING, DeadLetter, Ranking
 from tocsin.stream.common.arrow_columns import Int32s, to_arrow
 from tocsin.stream.workers import rows
 from tocsin.stream.workers.alert_messages import Finished
@@ -52,12 +57,13 @@ ORDER = (("offset", True), ("kind", True), ("score", False), ("key", True))
 
 
 class EventHead(msgspec.Struct, frozen=True, array_like=True):
-    """An event's top-k limit (0 for all), and its encoded reference, body and headers for notifications."""
+    """An event's top-k limit (0 for all) and ranking, and its encoded reference, body and headers for notifications."""
 
     top: int
     ref: bytes
     body: bytes | None
     headers: bytes | None = None
+    ranking: Ranking = NO_RANKING
 
 
 def shard_candidates(task: MatchTask, shard: Shard, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -125,13 +131,17 @@ def _matches(task: MatchTask, matched: MatchedBlock) -> Iterator[pa.RecordBatch]
     records, columns = event_columns(task, matched, events)
     partition, offset = records.column("partition").to_numpy(), records.column("offset").to_numpy()
     optional = [[None] * len(events) if column is None else column for column in (columns.bodies, columns.headers)]
-    heads = map(EventHead, matched.block.top[events].tolist(), columns.references, *optional)
+    rankings = matched.block.rankings
+    own = take_items(rankings, events) or [NO_RANKING] * len(events)
+    heads = map(EventHead, matched.block.top[events].tolist(), columns.references, *optional, own)
+    rules = Rules.of(rankings) if rankings else None
     values = list(map(msgspec.msgpack.encode, heads))
     yield _to_shuffle_rows(rows.record_batch(Kind.HEAD, columns.keys, values), partition, offset)
     for start, stop in pieces(matched.snapshot.text_bytes(matched.found)):
         part, owner = matched.found.part(start, stop), event[start:stop]
         ids, labels, topics = matched.snapshot.fields(part)
-        batch = rows.record_batch(Kind.CANDIDATE, to_arrow(ids), to_arrow(labels))
+        keys = ids if rules is None else sort_keys(part, rules, matched.snapshot.id_columns)
+        batch = rows.record_batch(Kind.CANDIDATE, to_arrow(keys), to_arrow(labels))
         yield _to_shuffle_rows(batch, partition[owner], offset[owner], part.score, topics)
 
 

@@ -10,11 +10,15 @@ from typing import NamedTuple
 import msgspec
 import numpy as np
 import pyarrow as pa
+import pyarrow.compute as pc
 
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.slices import slice_indices
+from tocsin.index.reference.ranking import group_of
+from tocsin.index.search.selection import TIE_KEY_BYTES
 from tocsin.index.segments.segment import MatchFields
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.records import Ranking
 from tocsin.stream.common.arrow_columns import distinct_rows, from_arrow, last_rows
 from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.encoding.columns import EventColumns, MatchColumns
@@ -26,6 +30,7 @@ from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.shard_candidates import LAST, EventHead
 
 _head_decoder = msgspec.msgpack.Decoder(EventHead)
+_labels_decoder = msgspec.json.Decoder(dict[str, str])
 
 
 def merge_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -76,6 +81,7 @@ class ShardMerger:
         self._head: EventHead | None = None
         self._rejected = False
         self._matches = 0
+        self._groups: dict[str, int] = {}  # the candidates of the current event in each group
         self._marked = 0
         self._mark_due = False
         self._runs: list[_Run] = []
@@ -123,14 +129,26 @@ class ShardMerger:
             self.eventless.append(rows.record_batch(kind, run["key"], run["value"]))
 
     def _add_matches(self, run: pa.RecordBatch) -> None:
-        """Keep the matches that are within the event's top-k limit. They arrive in rank order."""
+        """Keep the matches that are within the limits of their group and of top-k. They arrive in rank order."""
         head = self._head
         assert head is not None, "an event's head comes first"
+        if head.ranking.group_by is not None:
+            run = run.filter(pa.array([self._admit(labels, head.ranking) for labels in run["value"].to_pylist()]))
+        if head.ranking.seed is not None:
+            ids = pc.binary_slice(run["key"], TIE_KEY_BYTES, 2**30)
+            run = run.set_column(run.schema.get_field_index("key"), "key", ids)
         count = min(run.num_rows, head.top - self._matches) if head.top else run.num_rows
         if count:
             self._runs.append(_Run(self._key, head, self._matches + 1, run.slice(0, count)))
             self._matches += count
             self.counts.matches += count
+
+    def _admit(self, labels: bytes, ranking: Ranking) -> bool:
+        """Count a match in its group, and return whether it is within the group's limit."""
+        if not labels or (group := group_of(_labels_decoder.decode(labels), ranking)) is None:
+            return True
+        members = self._groups[group] = self._groups.get(group, 0) + 1
+        return members <= (ranking.group_limit or 1)
 
     def _finish_event(self, following: int) -> Iterator[pa.RecordBatch]:
         """Finish the current event, and emit commit boundaries about as often as unsharded matching does.
@@ -154,7 +172,7 @@ class ShardMerger:
             self._mark_due, self._marked, self._rejected_offsets = False, self.counts.matches, []
             yield from self._flush()
             yield rows.boundary_row({place: reached + 1})
-        self._head, self._rejected, self._matches = None, False, 0
+        self._head, self._rejected, self._matches, self._groups = None, False, 0, {}
 
     def _flush(self) -> Iterator[pa.RecordBatch]:
         if self._runs:

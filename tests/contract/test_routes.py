@@ -90,6 +90,7 @@ FUNCTION_EXAMPLES = {
             *(("hour", 7), ("minute", 30), ("second", 15)),
         ]
     },
+    "time_of_day": ("time_of_day(x, '+01:00') between '08:15' and '08:45'", INSTANT, OTHER_INSTANT),
     "to_time": ("to_time(x) > time '2026-01-01'", "2026-05-01 10:00", "2025-05-01 10:00"),
     "period_start": ("period_start(x) > time '2026-01-01'", "2026-05", "2025"),
     "age": ("age(x, 'hours') < 1", INSTANT, OTHER_INSTANT),

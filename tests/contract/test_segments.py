@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.contract.support import KEYWORDS, RANKED, dense_event, dense_population, dense_tree, expressible
 from tocsin.index.contract.engine import Engine
@@ -19,7 +20,9 @@ from tocsin.index.reference.oracle import best_matches
 from tocsin.index.search.reader import IndexReader
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.segment import write_segment
-from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.records import Event, Ranking, Subscription
+
+RANKINGS = Ranking("g"), Ranking(seed="7"), Ranking("g", 2, "x")
 
 
 @pytest.mark.parametrize("engine_name", [name for name in ENGINES if name not in RANKED | KEYWORDS])
@@ -29,8 +32,9 @@ def test_main_and_tail_segments_match_the_oracle_before_and_after_a_merge(engine
     engine = engine_named(engine_name)
     drawn = expressible(engine, dense_population(rng, lambda r: dense_tree(r, 2), 120))
     assert len(drawn) > 80
-    population = {s.id: s for s in drawn}
+    population = {s.id: replace(s, labels={"g": str(n % 4)}) for n, s in enumerate(drawn)}
     happened = [dense_event(rng) for _ in range(12)]
+    happened += [replace(event, ranking=RANKINGS[n % 3]) for n, event in enumerate(happened)]
     writer = IndexWriter(tmp_path)
     version = writer.publish([write_segment(tmp_path, engine, list(population.values()))], [], {})
     for step in range(9):
@@ -59,4 +63,4 @@ def answers(index: Path, engine: Engine, version: int, happened: Sequence[Event]
 
 def wanted(population: Iterable[Subscription], happened: Sequence[Event]) -> list[list[tuple[str, int]]]:
     everyone = list(population)
-    return [best_matches(everyone, one, one.top) for one in happened]
+    return [best_matches(everyone, one, one.top, one.ranking) for one in happened]

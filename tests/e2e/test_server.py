@@ -37,6 +37,8 @@ def test_a_subscription_is_added_matched_notified_explained_and_removed(api, liv
     assert (notification["subscription"], notification["score"]) == ("desk/late", 2.0)
     explained = api("POST", "/api/explain", {"subscription": "desk/late", "position": notification["event"]}).body
     assert (explained["explanation"]["score"], explained["attributes"]["dep_delay"]) == (2.0, 75)
+    limited = api("POST", "/api/explain", {"subscription": "desk/late", "event": FLIGHT | {"$top": 1}}).body
+    assert limited["explanation"]["place"]["rank"] == 1
     missed = api("POST", "/api/explain", {"subscription": "desk/late", "event": {"origin": "JFK"}}).body["explanation"]
     assert [missed["nodes"][node]["filter"] for node in missed["missing"]] == ["dep_delay > 60"]
     gone = notification["event"] | {"offset": 2**70}

@@ -20,16 +20,19 @@ from confluent_kafka import Message
 from benchmarks.support.processes import command_of
 from tests.e2e.cluster import JAVA_OPTIONS, TWO_EXECUTORS, StandaloneCluster
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
-from tests.e2e.oracle import answer, as_subscriptions
 from tests.support.index.object_server import object_server
 from tests.support.waiting import wait_for
+from tocsin.index.reference.oracle import as_score, best_matches
 from tocsin.index.segments.manifest import latest
 from tocsin.index.storage import files
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.index.storage.directory import IndexDirectory
+from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.stream.jvm.java import java_home
+from tocsin.stream.workers.match_task import JobRanking
 
 TOP = 12
+RANKING = {"top": TOP, "group_by": "user", "group_limit": 2, "rotate_ties": True}
 LIMITS = {"max_subscriptions_per_batch": 90, "max_events_per_batch": 800, "max_matches_at_once": 2_000}
 PATHS = {"index_dir": "data/index", "checkpoint_dir": "data/checkpoint", "log_file": "data/spark.log"}
 """Relative paths refer to the driver's working directory, although the executors run in other directories."""
@@ -89,7 +92,7 @@ def submitted_job(broker: Any, topics: Topics, folder: Path, master: str, execut
     """Return a job whose master, cores and executors' variables come only from the command line of spark-submit."""
     folder.mkdir()
     overridden = {"spark.spark.cores.max": 1}
-    settings = LIMITS | PATHS | overridden | {"top": TOP, "index_dir": URL, "spool_bytes": 0}
+    settings = LIMITS | PATHS | overridden | RANKING | {"index_dir": URL, "spool_bytes": 0}
     job = JobUnderTest(broker.bootstrap_servers, topics, folder, **settings)
     conf = {name.removeprefix("spark."): value for name, value in TWO_EXECUTORS.items()}
     conf |= {f"spark.executorEnv.{name}": value for name, value in executors.items()}
@@ -107,7 +110,7 @@ def submitted_job(broker: Any, topics: Topics, folder: Path, master: str, execut
 def sharded_job(broker: Any, topics: Topics, folder: Path, master: str, spark: Any) -> JobUnderTest:
     """Return a job on the tests' session if there is one, and otherwise on the cluster."""
     folder.mkdir()
-    settings = TWO_EXECUTORS | LIMITS | PATHS | {"top": TOP, "master": master, "shards": 5}
+    settings = TWO_EXECUTORS | LIMITS | PATHS | RANKING | {"master": master, "shards": 5}
     return JobUnderTest(broker.bootstrap_servers, topics, folder, spark, **settings)
 
 
@@ -139,6 +142,9 @@ def test_two_executors_write_the_same_bytes_whatever_the_launcher_the_storage_an
     filters = {f"s{n}": f"a in ({n % 7}^0.5, {7 + n % 11}) and b > {rng.randrange(100)}" for n in range(300)}
     events: list[Any] = [{"a": rng.randrange(18), "b": rng.randrange(120)} for _ in range(1_500)]
     events += [{"a": [n, n + 7], "b": 99, "$top": n + 1} for n in range(7)]
+    events += [{"a": [1, 8], "b": 99, "$top": {"group_limit": 1, "seed": n}} for n in range(3)]
+    labels = {id_: {"user": str(n % 9)} if n % 5 else {} for n, id_ in enumerate(filters)}
+    bodies = {id_: {"filter": text, "labels": labels[id_]} for id_, text in filters.items()}
     policies = {f"load-{t:02}": {"filter": f"load > {t}", "alert": RUN} for t in THRESHOLDS}
     loads = [("host", json.dumps({"load": load})) for load in LOADS]
     shared, found = Topics(), list[Recorder]()
@@ -158,9 +164,9 @@ def test_two_executors_write_the_same_bytes_whatever_the_launcher_the_storage_an
                 index = str(folder / "data" / "index")
             with contextlib.chdir(folder), recorded(broker, job, dies=shards == 5) as client:
                 if not found:
-                    client.subscribe({id_: {"filter": text} for id_, text in filters.items()} | policies)
+                    client.subscribe(bodies | policies)
                     client.subscribe({"s2": {"filter": "a = 1"}})
-                    client.subscribe({"s2": {"filter": filters["s2"]}})
+                    client.subscribe({"s2": bodies["s2"]})
                     client.unsubscribe(["s0", "s1"])
                     client.send(topics.events, b"k", b"no event")
                     load_places = client.send_all(topics.events, loads[:2])
@@ -184,10 +190,15 @@ def test_two_executors_write_the_same_bytes_whatever_the_launcher_the_storage_an
     assert list((tmp_path / "work").rglob("manifests")) == [], "an executor created its own index"
     assert list((tmp_path / "work").rglob("spark-sql-kafka*.jar")) != [], "the job must ship the connector jars"
     one, five = found
-    subscriptions = as_subscriptions({id_: text for id_, text in filters.items() if id_ not in ("s0", "s1")})
+    subscriptions = [decode_subscription(id_, json.dumps(body).encode()) for id_, body in bodies.items()][2:]
     notified = one.matches_by_event()
     for place, event in zip(places, events, strict=True):
         actual = [(n["subscription"], n["score"]) for n in notified.get(place, [])]
-        assert actual == answer(subscriptions, event, event.get("$top", TOP))
+        decoded, defaults = (
+            decode_event(json.dumps(event).encode()),
+            JobRanking("user", 2, True).at(shared.events, *place),
+        )
+        best = best_matches(subscriptions, decoded, decoded.top or TOP, decoded.ranking.with_defaults(defaults))
+        assert actual == [(id_, as_score(points)) for id_, points in best]
     assert len(one.letters) == 1
     assert five.records == one.records

@@ -92,7 +92,9 @@ def json_record(rng: random.Random) -> bytes:
     if rng.random() < 0.3:
         members.append(("$weights", _object(rng, [(name, _json_weights(rng)) for name in _names(rng, 3)])))
     if rng.random() < 0.2:
-        members.append(("$top", rng.choice(("1", "7", "7", "null", "2147483647", "2147483648", "0", "1.0"))))
+        members.append(
+            ("$top", rng.choice(("1", "7", "7", "null", "2147483647", "2147483648", "0", "1.0", '{"seed":1}')))
+        )
     rng.shuffle(members)
     return rng.choice((b"", b"", b"", b" \n", b"\0\0\0\0\7")) + _object(rng, members).encode()
 
@@ -138,6 +140,8 @@ def _json_weights(rng: random.Random) -> str:
     def weight() -> str:
         return json_number(rng) if rng.random() < 0.05 else rng.choice(("2", "0.25", "-3", "0"))
 
+    if rng.random() < 0.2:  # nested like the event
+        return _object(rng, [(name, _json_weights(rng)) for name in _names(rng, 2)])
     keys = rng.sample((*TEXTS, "0", "-1", "2", "1.0", "false", '"x"', "1 "), rng.randrange(4))
     return weight() if rng.random() < 0.4 else _object(rng, [(key, weight()) for key in keys])
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import random
 from typing import Any, NamedTuple
 
 import fastavro
@@ -28,6 +29,9 @@ METADATA_NAMES = ("$key", "$topic", "$headers.h", "$headers.h", "$headers.g")
 HUGE_INTEGERS = (2**63, -(2**63) - 1, 2**64 + 1)
 INVALID = (b"", b"[1]", b'{"a": 1', b"\xff\xfe\xfd")
 """Values that every format rejects."""
+
+RULES = {"group_by": (None, "few", "few", 'ma"ny'), "group_limit": (None, 1, 2, 7), "seed": (None, None, 7, "", "é")}
+"""The choices for each rule of a ranking."""
 
 _SCALARS = ["null", "boolean", "long", "double", "string"]
 _FIELDS = ("a", "b", "c", "o", "p", "t", "at", "copy")
@@ -70,6 +74,7 @@ class WireDraw(RecordDraw):
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
+        self._own = random.Random(seed)  # for options, so that a seed's filters do not depend on them
         self.format = self._one(("json", "json", "avro"))
         self.time = self._one(EVENT_TIMES) // 1000 * 1000
         self._reads_metadata = self._odds(0.6)
@@ -105,6 +110,13 @@ class WireDraw(RecordDraw):
             options["$weights"] = {self._one(("a", "b", "t", "o.a")): self._one(WEIGHTS) for _ in range(2)}
         if self._odds(0.2):
             options["$top"] = self._one((1, 3, 2000))
+        if self._own.random() < 0.15:
+            rules = {name: self._own.choice(values) for name, values in RULES.items()}
+            options["$top"] = {"limit": options.get("$top"), **rules}
+        if self._own.random() < 0.1:
+            options["$weights"] = {
+                "o": {"a": self._own.choice(WEIGHTS), "o": {"b": 2}} if self._own.random() < 0.5 else {"a": 2}
+            }
         return options
 
     def _to_json(self, document: dict[str, Any]) -> bytes:

@@ -43,6 +43,14 @@ STRINGS = (
     *("1.2", "10.0.0.0/8", "10.0.0.1/8", "2026-05-01", "2026-05-01T08:00:00", "now", "days", "Europe/Berlin"),
     ".*[a-m].{100}x",
 )
+GROUPS = (
+    "({0})^0",
+    "({0}) ^ 2.5 and {1}",
+    "{1} or not ({0})^0",
+    "(({0})^3 and {1})^.5",
+    "any({0}, {1})^-1",
+    "!({0})^2",
+)
 NAMES = ('"a"', "`b`", '"$key"', '"it\'s"', '"a""b"', '"\x00"', '""')
 LIMITS = (Limits(), Limits(), Limits(depth=3, leaves=4, list_length=2, attribute_length=3, cost=3), Limits(cost=500))
 
@@ -69,6 +77,8 @@ def find_differences(texts: Sequence[str], rng: random.Random, variants: int = 3
     """Yield a description of each text, or variant of one, for which the routes give different trees or errors."""
     for text in texts:
         limits, fields = rng.choice(LIMITS), rng.choice(({}, {}, {"mode": "relaxed"}))
+        if rng.random() < 0.3:
+            text = rng.choice(GROUPS).format(text, rng.choice(texts))
         for variant in (text, *(with_other_literals(text, rng) for _ in range(variants))):
             record = msgspec.json.encode({"filter": variant, **fields})
             cached = decode(record, limits)

@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 import msgspec
@@ -24,7 +25,7 @@ import pyarrow as pa
 
 from benchmarks.support.command import run
 from tests.fuzz import shapes
-from tests.fuzz.draw_wire import AVRO_SCHEMA, INVALID, TOPIC, WireDraw, WireEvent
+from tests.fuzz.draw_wire import AVRO_SCHEMA, INVALID, RULES, TOPIC, WireDraw, WireEvent
 from tests.fuzz.reference import Reference
 from tests.fuzz.seeds import command, first_failing_seed
 from tests.fuzz.trial import Counts
@@ -36,17 +37,19 @@ from tocsin.index.indexing.compaction import stats_of
 from tocsin.index.indexing.merge import merge
 from tocsin.index.indexing.merge_policy import plan_forced_merge
 from tocsin.index.indexing.writer import IndexWriter
+from tocsin.index.reference.ranking import Match, group_of, rank_matches
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.segment import Segment
 from tocsin.index.storage.directory import IndexDirectory
+from tocsin.schemas.codecs.event_ranking import to_ranking
 from tocsin.schemas.codecs.json_codec import decode_event, encode_subscription
 from tocsin.schemas.filters.printer import format_filter
-from tocsin.schemas.records import Subscription
 from tocsin.schemas.values import SCORE_SCALE
 from tocsin.stream.workers import matcher as worker
 from tocsin.stream.workers import rows
 from tocsin.stream.workers.decoding import Decoding
 from tocsin.stream.workers.indexer import index_records, partition_decoder
+from tocsin.stream.workers.match_task import JobRanking
 from tocsin.stream.workers.record_headers import COLUMN_TYPE
 from tocsin.stream.workers.spool import SpoolPlan
 
@@ -72,7 +75,8 @@ class Trial:
     def __init__(self, seed: int, folder: Path, counts: Counts) -> None:
         draw, self.rng = WireDraw(seed), random.Random(seed)
         self.pool, self.records = draw.population()[:MAX_SUBSCRIPTIONS], draw.records()
-        self.time, self.counts = draw.time, counts
+        self.time, self.counts, self.rules_rng = draw.time, counts, random.Random(seed)
+        self.labels = [self.draw_labels() for _ in self.pool]
         self.decoding = Decoding(draw.format, json.dumps(AVRO_SCHEMA) if draw.format == "avro" else None)
         self.events = [decode_event(record.text, self.time) for record in self.records]
         reference = Reference(self.events)
@@ -82,6 +86,17 @@ class Trial:
         counts.trials += 1
         counts.pairs += len(self.pool) * len(self.events)
         counts.matches += sum(int(answer.holds.sum()) for answer in self.answers)
+
+    def draw_labels(self) -> dict[str, str]:
+        """Return a label with few values and one with many, either of which may be missing."""
+        rng = self.rules_rng
+        labels = {"a": "few", "few": rng.choice(("x", "x", "x", "", 'x"', "\\")), 'ma"ny': f"é{rng.randrange(40)}"}
+        return {name: label for name, label in labels.items() if rng.random() < 0.9}
+
+    def draw_rules(self) -> dict[str, Any]:
+        """Return the arguments for groups and ties, or none."""
+        rng = self.rules_rng
+        return {name: rng.choice(values) for name, values in RULES.items()} if rng.random() < 0.5 else {}
 
     def differences(self) -> Iterator[str]:
         """Yield a description of each result that is not the oracle's."""
@@ -119,17 +134,18 @@ class Trial:
 
     def check_one_event(self) -> Iterator[str]:
         event, top = self.rng.randrange(len(self.records)), self.rng.choice((None, 1, 10))
-        matches = self.matcher.match(self.records[event].text, top=top, time=EPOCH + timedelta(microseconds=self.time))
-        found, expected = [(match.id, match.score) for match in matches], self.expected(event, top)
+        rules, time = self.draw_rules(), EPOCH + timedelta(microseconds=self.time)
+        matches = self.matcher.match(self.records[event].text, top=top, time=time, **rules)
+        found, expected = [(match.id, match.score) for match in matches], self.expected(event, top, **rules)
         self.counts.compared += 1
         if found != expected:
-            yield self.describe(f"match after single changes, top {top}", event, found, expected)
+            yield self.describe(f"match after single changes, top {top}, {rules}", event, found, expected)
         if [listed.id for listed in self.matcher.subscriptions(limit=3)] != sorted(self.live)[:3]:
             yield "the matcher lists other subscriptions than it has"
 
     def update_matcher(self, changes: dict[str, int | None]) -> dict[str, dict[str, object] | None]:
         """Give each id a subscription of the pool, or remove it. Return the records."""
-        bodies = {id_: None if place is None else self.body(self.pool[place]) for id_, place in changes.items()}
+        bodies = {id_: None if place is None else self.body(place) for id_, place in changes.items()}
         self.matcher.add_many({id_: body for id_, body in bodies.items() if body is not None})
         for id_, place in changes.items():
             if place is None:
@@ -149,8 +165,9 @@ class Trial:
         removed = [id_ for part in parts for id_ in part.removed]
         self.writer.publish([part.segment for part in parts if part.segment], removed, {})
 
-    def body(self, subscription: Subscription) -> dict[str, object]:
-        fields: dict[str, object] = json.loads(encode_subscription(subscription))
+    def body(self, place: int) -> dict[str, object]:
+        subscription = self.pool[place]
+        fields: dict[str, object] = json.loads(encode_subscription(subscription)) | {"labels": self.labels[place]}
         if self.rng.random() < 0.5:
             del fields["expression"]
             fields["filter"] = format_filter(subscription.expression)
@@ -162,28 +179,40 @@ class Trial:
         everyone = range(len(self.records))
         order = self.rng.choices(everyone, k=LARGE_BLOCK) if is_large else self.rng.sample(everyone, len(everyone))
         top = self.rng.choice((1, 4) if is_large else (None, None, 1, 10))
-        expected = [self.expected(event, top) for event in everyone]
+        rules = self.draw_rules()
+        expected = [self.expected(event, top, **rules) for event in everyone]
         texts, time = [self.records[event].text for event in order], EPOCH + timedelta(microseconds=self.time)
         results = {
-            "match": [self.matcher.match(text, top=top, time=time) for text in texts[:SINGLE_EVENTS]],
-            "match_many": self.matcher.match_many(texts, top=top, time=time),
+            "match": [self.matcher.match(text, top=top, time=time, **rules) for text in texts[:SINGLE_EVENTS]],
+            "match_many": self.matcher.match_many(texts, top=top, time=time, **rules),
         }
         rankings = {path: [[(m.id, m.score) for m in own] for own in found] for path, found in results.items()}
-        rankings["the worker"] = self.match_in_worker([self.records[event] for event in order], top)
+        job = JobRanking(rules.get("group_by"), rules.get("group_limit") or 1, rules.get("seed") == 7 and not is_large)
+        by_offset = self.match_in_worker([self.records[event] for event in order], top, job)
+        rankings["the worker"] = list(by_offset.values())
+        in_job = [self.expected(event, top, job.group_by, job.group_limit) for event in everyone]
         for path, found in rankings.items():
             self.counts.compared += 1
-            for event, ranking in zip(order[:SINGLE_EVENTS] if path == "match" else order, found, strict=True):
+            for event, offset, ranking in zip(order, by_offset, found, strict=path != "match"):
                 self.counts.rows += len(ranking)
-                if ranking != expected[event]:
-                    yield self.describe(f"{path}, {len(found)} events, top {top}", event, ranking, expected[event])
+                right = (in_job if path == "the worker" else expected)[event]
+                if path == "the worker" and job.rotate_ties:
+                    right = self.expected(event, top, job.group_by, job.group_limit, f"{TOPIC}/0/{offset}")
+                if ranking != right:
+                    yield self.describe(f"{path}, {len(found)} events, top {top}, {rules}", event, ranking, right)
 
-    def expected(self, event: int, top: int | None) -> Ranking:
-        answers = ((id_, self.answers[place]) for id_, place in self.live.items())
-        found = sorted((-int(answer.points[event]), id_) for id_, answer in answers if answer.holds[event])
-        return [(id_, -negated / SCORE_SCALE) for negated, id_ in found[: self.events[event].top or top]]
+    def expected(self, event: int, top: int | None, group_by=None, group_limit=None, seed=None) -> Ranking:
+        rules = self.events[event].ranking.with_defaults(to_ranking(group_by, group_limit, seed))
+        found = (
+            Match(id_.encode(), int(self.answers[place].points[event]), group_of(self.labels[place], rules))
+            for id_, place in self.live.items()
+            if self.answers[place].holds[event]
+        )
+        best = rank_matches(found, self.events[event].top or top, rules)
+        return [(match.id.decode(), match.score / SCORE_SCALE) for match in best]
 
-    def match_in_worker(self, valid: Sequence[WireEvent], top: int | None) -> list[Ranking]:
-        """Return the notifications of each record. Tombstones and invalid records in between must not affect them."""
+    def match_in_worker(self, valid: Sequence[WireEvent], top: int | None, job: JobRanking) -> dict[int, Ranking]:
+        """Return the notifications at each offset. Tombstones and invalid records in between must not affect them."""
         table: list[tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]]]] = []
         by_offset: dict[int, Ranking] = {}
         for record in valid:
@@ -203,6 +232,7 @@ class Trial:
             include_event=False,
             spool=SpoolPlan(str(self.folder / "spool"), 1 << 40),
             matches_at_once=self.rng.choice((500_000, 500_000, 2_000)),
+            ranking=job,
         )
         output = list(worker.match_batches(task, iter([pa.record_batch(columns, schema=SCHEMA)])))
         assert not rows.values_of(output, rows.Kind.FAILED)
@@ -212,7 +242,7 @@ class Trial:
             ranking = by_offset[notification["event"]["offset"]]
             ranking.append((notification["subscription"], notification["score"]))
             assert notification["rank"] == len(ranking)
-        return list(by_offset.values())
+        return by_offset
 
     def describe(self, path: str, event: int, found: Ranking, expected: Ranking) -> str:
         differing = sorted(set(found) ^ set(expected), key=lambda match: -match[1]) or found

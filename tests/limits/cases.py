@@ -187,6 +187,7 @@ FUNCTIONS = {
     **{name: function(f"{name}({{}})", text, "contains '11'") for name in ("lower", "upper", "unaccent", "words")},
     **{name: function(f"{name}({{}}, 'Europe/Berlin')", instant, "> 5") for name in CALENDAR_PARTS},
     **{name: function(f"{name}({{}})", instant) for name in ("to_time", "period_start")},
+    "time_of_day": function("time_of_day({}, 'Europe/Berlin')", instant, "> '06:15'"),
     **{name: function(f"{name}({{}})", number) for name in ("from_epoch_seconds", "from_epoch_millis")},
     "age": function("age({}, 'days')", instant, "> 0"),
     "substring": function("substring({}, 2)", text, "contains '11'"),

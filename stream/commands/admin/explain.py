@@ -22,7 +22,9 @@ from tocsin.stream.commands.support.options import (
     JsonOption,
     RecordsOption,
     SetOption,
+    print_warning,
     printable,
+    require_utf8,
     write_line,
 )
 from tocsin.stream.commands.support.policy_options import note_unapplied_policy
@@ -34,6 +36,7 @@ if TYPE_CHECKING:
     from tocsin.index.explain.nearest import Nearest
     from tocsin.index.search.reader import Snapshot
     from tocsin.schemas.records import Event
+    from tocsin.stream.config.job_tables import Job
 
 SHOWN_MATCHES = 10
 MAX_IDS_FOR_SUGGESTION = 20_000
@@ -62,12 +65,18 @@ def explain(
     config: ConfigOption = None,
     overrides: SetOption = None,
     records: RecordsOption = None,
+    seed: Annotated[
+        str | None,
+        typer.Option(metavar="TEXT", help="Seed for ties. With job.rotate_ties, the job uses TOPIC/PARTITION/OFFSET."),
+    ] = None,
 ) -> None:
     """Show why an indexed subscription does or does not match an event. Needs no broker.
 
     Each predicate is shown with its result, the values that satisfied it and its contribution to the score.
 
-    If the subscription does not match, the smallest set of predicates that prevents the match is marked.
+    If the subscription does not match, the smallest set of predicates that prevents the match is marked. If it
+    matches and job.top, job.group_by or the event's $top applies, its rank is shown, or the subscription that took its
+    place.
     """
     settings, snapshot = open_snapshot(context, index, version, config, overrides)
     from tocsin.stream.commands.support.inputs.reader import read_event
@@ -76,7 +85,8 @@ def explain(
     if second is None:
         _explain_nearest(snapshot, event, limit, json)
     else:
-        _explain_one(snapshot, first, event, json)
+        require_utf8(seed or "", "--seed")
+        _explain_one(snapshot, first, event, json, settings.job, seed)
 
 
 def _event_file(first: str, second: str | None) -> str:
@@ -100,9 +110,11 @@ def _nearest_id(snapshot: Snapshot, id_: str) -> str:
     return f"; did you mean {printable(near[0])}?" if near else ""
 
 
-def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool) -> None:
+def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool, job: Job, seed: str | None) -> None:
     from tocsin.index.explain.explanation import explain as explained
+    from tocsin.index.explain.place import place_in_job
     from tocsin.index.tools.live import require_subscription
+    from tocsin.schemas.records import Ranking
 
     try:
         subscription = require_subscription(snapshot, id_)
@@ -110,12 +122,20 @@ def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool) -> None
     except TocsinError as error:
         raise TocsinError(f"{error}{_nearest_id(snapshot, id_)}") from error
     note_unapplied_policy(subscription)
+    defaults = Ranking(job.group_by, None if job.group_limit == 1 else job.group_limit, seed)
+    place = place_in_job(snapshot, subscription, event, job.top, defaults)
+    if any(place) and job.rotate_ties and seed is None and event.ranking.seed is None:
+        print_warning(
+            "the job rotates ties by the event's position; to do the same, pass --seed TOPIC/PARTITION/OFFSET"
+        )
     if json:
-        _print_json({"version": snapshot.version} | _to_dict(explanation))
+        _print_json({"version": snapshot.version} | _to_dict(explanation) | place.to_dict())
     else:
         from tocsin.stream.commands.support.render import print_explanation
 
         print_explanation(console(), explanation)
+        if any(place):
+            write_line((f"rank {place.rank}" if place.rank else f"not notified: {place.reason}").encode())
 
 
 def _explain_nearest(snapshot: Snapshot, event: Event, limit: int, json: bool) -> None:

@@ -1,4 +1,4 @@
-"""``tocsin index import``: publish subscriptions from a JSON file."""
+"""``tocsin index import``: publish subscriptions from a JSON or CSV file."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Sink(Protocol):
 def index_import(
     context: typer.Context,
     file: Annotated[
-        str, typer.Argument(metavar="FILE", help="JSON lines as written by 'export', or an array; - for stdin.")
+        str, typer.Argument(metavar="FILE", help="JSON lines as written by 'export', an array, or CSV; - for stdin.")
     ],
     skip_bad: Annotated[
         bool, typer.Option("--skip-bad", help="Report and skip invalid records instead of stopping.")
@@ -57,7 +57,7 @@ def index_import(
     ] = False,
     timeout: TimeoutOption = 600,
 ) -> None:
-    """Publish subscriptions from a JSON file to the subscriptions topic.
+    """Publish subscriptions from a JSON or CSV file to the subscriptions topic.
 
     Each record is a subscription with an added 'id' field, and may have either 'filter' or 'expression'. It replaces
     any subscription with the same id; other subscriptions are not affected. The command returns once the brokers have
@@ -202,7 +202,7 @@ class Importer:
 
 
 _members_decoder = msgspec.json.Decoder(dict[str, msgspec.Raw])
-_id_decoder = msgspec.json.Decoder(str)
+_id_decoder = msgspec.json.Decoder(str | int)
 _leading_id = re.compile(rb'\{\s*"id"\s*:\s*("(?:[^"\\]|\\.)*")\s*,')
 
 
@@ -212,17 +212,17 @@ def split_id(line: bytes) -> tuple[str, bytes]:
     Raises
     ------
     ValidationError
-        The line is not a JSON object with a string ``id``, or it is too deep for the decoder and does not start with
-        the id.
+        The line is not a JSON object with a string or integer ``id``, or it is too deep for the decoder and does not
+        start with the id.
     """
     try:
         id_, record = _split(line)
-        return _id_decoder.decode(id_), record
+        return str(_id_decoder.decode(id_)), record
     except KeyError:
         raise ValidationError("subscription.json", "the line has no 'id' field; add the subscription's id") from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ValidationError(
-            "subscription.json", f"the line is not a JSON object with a string 'id': {error}"
+            "subscription.json", f"the line is not a JSON object with a string or integer 'id': {error}"
         ) from error
 
 

@@ -111,7 +111,7 @@ def subscribe(
         "mode": mode,
         "threshold": threshold,
         "not_before": None if not_before is None else normalise_time(not_before, "--not-before"),
-        "not_after": None if not_after is None else normalise_time(not_after, "--not-after"),
+        "not_after": None if not_after is None else _last_time(not_after),
         "labels": parse_labels(label) if label else None,
         "topic": topic,
         "paused": paused or None,
@@ -190,6 +190,12 @@ def _set_paused(settings: Settings, id_: str, paused: bool, wait: bool, timeout:
 
 def _check_id(id_: str) -> None:
     require_utf8(id_, f"the id {id_!r:.60}")
+
+
+def _last_time(text: str) -> str:
+    """Return ``--not-after`` for the record. A date stays one, so that validation warns of its meaning."""
+    time = normalise_time(text, "--not-after")
+    return text if time.startswith(f"{text}T") else time
 
 
 def _filter_field(filter_: str | None, expression: str | None) -> dict[str, Any]:

@@ -106,7 +106,7 @@ def test_attributes_are_the_distinct_values_of_every_dotted_name(record: dict[st
         ({"quoted": {'"x"': 2, "x": 3}}, {"quoted": (2.0, 2.0)}),
         ({"quoted": {'"x"': 2, '"\\"x\\""': 3}}, {"quoted": (2.0, 3.0)}),
         ({"geo.lat": 7}, {"geo.lat": (7.0,)}),
-        ({"absent": 2, "geo": {"lat": 2}, "age": {"21": 5, "null": 1, "[20]": 2, "{": 3}}, {}),
+        ({"absent": 2, "geo": {"lon": 2}, "age": {"21": 5, "null": 1, "[20]": 2, "{": 3}}, {}),
         ({"age": WEIGHT_LIMIT}, {"age": (WEIGHT_LIMIT,)}),
     ],
 )

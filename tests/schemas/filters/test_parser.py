@@ -208,7 +208,7 @@ INVALID: list[tuple[str, str, str, str]] = [
     ("5 < a <= 5", "range.inverted", "1:10", 'use "=" for a single value'),
     ("a > true", "range.type", "1:5", "boolean"),
     ("a between 1 and 'x'", "range.type", "1:17", "two numbers or two strings"),
-    ("(a = 1)^2", "weights.position", "1:8", "a weight is not allowed here"),
+    ("(a = 1)^2^3", "weights.position", "1:10", "a weight is not allowed here"),
     ("a != 'x'^2", "weights.position", "1:9", "a weight is not allowed here"),
     ("a not in ('x'^2)", "weights.position", "1:14", "a weight is not allowed here"),
     ("a not in ('x')^2", "weights.position", "1:15", "a weight is not allowed here"),

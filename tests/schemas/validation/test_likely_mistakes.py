@@ -1,11 +1,13 @@
 """A valid filter that is probably a mistake is accepted with a warning, however it is spelled."""
 
 import json
+from unittest import mock
 
 import pytest
 
 from tocsin import Matcher, ValidationError
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
+from tocsin.schemas.filters.cached_parser import FilterCache
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS
 
@@ -36,6 +38,11 @@ def warnings_of(text):
         ("lower(a) matches '[A-Z]+'", "is not; write it in lower case"),
         ("upper(a) glob '*[a-f]'", "is not; write it in upper case"),
         ("words(a) contains all ('kim', 'Lee')", "'Lee' is not"),
+        ("weekday(at) in (0, 6)", "1 to 7, from Monday to Sunday, and never 0"),
+        ("weekday(at, 'Europe/Oslo') between 0 and 4", "never 0"),
+        ("weekday(at) != 'Sunday'", "never 'Sunday'"),
+        ("hour(at) = 24", "0 to 23, and never 24"),
+        ("month(at) <= 0", "never 0"),
     ],
 )
 def test_a_likely_mistake_gets_one_warning(text, message):
@@ -79,3 +86,41 @@ def test_the_hint_of_a_syntax_error_fits_its_operands(text, message):
     with pytest.raises(ValidationError) as caught:
         parse_filter(text)
     assert message in caught.value.message
+
+
+@pytest.mark.parametrize(
+    ("record", "message"),
+    [
+        ({"filter": "zip in (12134, 10000)"}, None),
+        ({"filter": "zip in (12134, 02139)"}, "02139 is read as the number 2139"),
+        ({"filter": "any a where (zip between 01000 and 01999)"}, "as in '01000'"),
+        ({"filter": "price in (250,000)"}, "250,000 is read as 2 values; write one number as 250000"),
+        ({"filter": "price not in (1,500, 2,500)"}, "1,500 is read as 2"),
+        ({"filter": "price in (1,500)"}, "1,500 is read as 2"),
+        ({"filter": "price in (1,000,000.50)"}, "is read as 3"),
+        ({"filter": "status in (200,404) and id in (1,100,2000) and p within 1 km of (40,100)"}, None),
+        ({"filter": "a in ('02134', '1,000') and `007` = 0.05 and b = 1e-05 and b.05x = 5 -- 007"}, None),
+        ({"filter": "hour(at) between 09 and 24 and 0 < month(at) < 13"}, None),
+        ({"filter": "a = 1", "alert": {"on_change": True, "until": "a = 02"}}, "in until, 02 is read"),
+        ({"filter": "a = 1", "not_after": "2027-03-08"}, "ends at midnight as that day begins"),
+        ({"expression": {"op": "exists", "attribute": "a"}, "not_after": "2027-03-08"}, "write 2027-03-08T23:59:59"),
+        ({"filter": "a = 1", "not_before": "2027-03-08", "not_after": "2027-03-09T00:00:00Z"}, None),
+        ({"bool_query": {"range": {"pay": {"gte": 1, "relation": "INTERSECTS"}}}}, "only to a range field"),
+        (
+            {
+                "bool_query": {"range": {"pay": {"gte": 1, "relation": "intersects"}}},
+                "mapping": {"properties": {"pay": {"type": "long"}}},
+            },
+            None,
+        ),
+    ],
+    ids=str,
+)
+def test_a_spelling_that_is_misread_gets_a_warning_from_the_cache_and_from_the_parser(record, message):
+    first, cached, parsed = [], [], []
+    for found in (first, cached):
+        decode_subscription("s", json.dumps(record).encode(), warn=found.append)
+    with mock.patch.object(FilterCache, "parse", return_value=None):
+        decode_subscription("s", json.dumps(record).encode(), warn=parsed.append)
+    assert first == cached == parsed
+    assert [message in warning for warning in first] == [True] * (message is not None)

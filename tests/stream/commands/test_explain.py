@@ -132,3 +132,20 @@ def test_a_terminal_gets_colours(index: Path, event: str) -> None:
     code, shown = on_a_terminal("stdout", "explain", "hub-fan", event, index=index)
     assert code == 0
     assert f"{ESCAPE}[32m✔" in shown
+
+
+def test_explain_names_the_subscription_that_took_the_place(event: str, tmp_path: Path) -> None:
+    bodies = {id_: {"filter": "origin exists", "labels": {"user": id_[0]}} for id_ in ("a1", "a2", "b1")}
+    made = [decode_subscription(id_, json.dumps(body).encode()) for id_, body in bodies.items()]
+    IndexWriter(tmp_path / "index").publish([write_segment(tmp_path / "index", BlockEngine(), made)], [], {0: 2})
+
+    def place(id_: str, *options: str) -> str:
+        return lines(tocsin(tmp_path / "index", "explain", id_, event, "--set", "job.group_by=user", *options))[-1]
+
+    assert place("b1") == "rank 2"
+    assert (
+        place("a2")
+        == "not notified: 'a1' took the last place of 1 for the label 'user' = 'a', with the same score, by its id"
+    )
+    assert json.loads(place("b1", "--set", "job.top=1", "--json"))["place"]["displaced_by"] == "a1"
+    assert {place("b1", "--seed", f"events/0/{offset}") for offset in range(6)} == {"rank 1", "rank 2"}

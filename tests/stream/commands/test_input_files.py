@@ -348,7 +348,7 @@ def test_import_reports_a_repeated_id_and_fails_without_a_valid_record():
     assert "line 2 replaces line 1, which has the same id 'a'" in checked(f"{json.dumps(record)}\n" * 2)[1]
     assert checked("") == (0, "checked 0 subscriptions\n")
     assert checked(LINES)[0] == 1
-    assert checked(TABLE) == (1, "tocsin: stdin is a CSV file, but subscriptions must be JSON; write one per line\n")
+    assert "line 2 skipped: the line has no 'id' field" in checked(TABLE)[1]
 
 
 def test_publish_sends_whole_events_and_fails_without_a_valid_one(fresh):

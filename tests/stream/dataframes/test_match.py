@@ -197,3 +197,13 @@ def test_the_first_example_of_the_page_prints_what_the_page_shows(spark, capsys)
     code, shown = re.findall(r"^```\w*\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL)[:2]
     exec(code, {"spark": spark})
     assert capsys.readouterr().out.strip() == shown.strip()
+
+
+def test_groups_and_seeds_give_the_matchers_results(spark):
+    rows = [(n, "a = 1", str(n % 5)) for n in range(20)]
+    subscriptions = spark.createDataFrame(rows, "id int, filter string, `labels.user` string")
+    matcher = matcher_of([{"id": n, "filter": text, "labels.user": user} for n, text, user in rows])
+    events = spark.createDataFrame([("{", 0), *(('{"a": 1}', seed) for seed in (1, 2, None))], "text string, n long")
+    options = {"top": 7, "group_by": "user", "group_limit": 2}
+    expected = [[one.id for one in matcher.match({"a": 1}, seed=seed, **options)] for seed in (1, 2, None)]
+    assert ids(match(events, subscriptions, json="text", seed="n", **options)) == [[], *expected]

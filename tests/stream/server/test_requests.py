@@ -59,6 +59,14 @@ def test_match_ranks_the_subscriptions_of_the_index(api):
     assert api("POST", "/api/match?top=1", EVENT).body == {"matches": [{"id": "hub-fan", "score": 4.5, "labels": {}}]}
 
 
+def test_match_takes_the_rules_for_groups_and_ties(api, index):
+    event, matcher = EVENT | {"gate": 1}, Matcher.open(index)
+    found = [api("POST", f"/api/match?group_by=desk&seed={seed}", event).body["matches"] for seed in range(8)]
+    expected = matcher.match_many([event] * 8, top=3, group_by="desk", seed=range(8))
+    assert [[match["id"] for match in own] for own in found] == [[match.id for match in own] for own in expected]
+    assert api("POST", "/api/match?group_limit=0", EVENT).error == (422, "event.top")
+
+
 def test_match_without_an_index_is_unavailable(overrides, tmp_path):
     with served(load_settings(None, [*overrides, f"job.index_dir={tmp_path}"], {})) as api:
         reply = api("POST", "/api/match", EVENT)

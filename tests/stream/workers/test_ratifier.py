@@ -14,6 +14,7 @@ from tests.stream.workers.test_shard_tasks import index_entries, run_tasks
 from tests.support.index.golden import DATA, PREFIX
 from tests.support.stream.ratification import publish_miscompiled
 from tocsin.index.decoding.projection import Projection
+from tocsin.index.events.event_block import EventBlock
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.reference import oracle_leaves
 from tocsin.index.search.reader import IndexReader
@@ -25,12 +26,12 @@ from tocsin.schemas.records import Subscription
 from tocsin.stream.workers import matcher, ratifier, rows
 from tocsin.stream.workers.cpu_budget import CpuBudget
 from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.match_task import MatchTask
+from tocsin.stream.workers.match_task import JobRanking, MatchTask
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.spool import SpoolPlan
 from tocsin.stream.workers.transaction_parts import rows_of
 
-FIRST = {f"s{n:02}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 4})"} for n in range(20)} | {
+FIRST = {f"s{n:02}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 4})", "labels": {"g": str(n % 2)}} for n in range(20)} | {
     "key": {"filter": "`$key` starts with 'k1'"},
     "header": {"filter": "`$headers.tenant` = 'a' or `$headers.ce_type` = 'sold'"},
     "anywhere": {"filter": "* = 'a'"},
@@ -102,7 +103,17 @@ def run(task, batch=BATCH, **changes):
     return rows.total_counts(checked), rows.all_findings(checked)
 
 
-@pytest.mark.parametrize("changes", [{}, {"top": 3}, {"matches_at_once": 20}], ids=str)
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {},
+        {"top": 3},
+        {"matches_at_once": 20},
+        {"ranking": JobRanking("g", 2)},
+        {"top": 3, "ranking": JobRanking("g", 1, True)},
+    ],
+    ids=str,
+)
 def test_correct_results_have_no_difference(task, changes):
     counts, findings = run(task, **changes)
     assert findings == []
@@ -136,6 +147,16 @@ def test_a_fault_of_the_engine_is_found(tmp_path, shards, alert, compiled_as, of
     counts, findings = run(task, batch_of(*keyed([b"invalid", {"n": 1}, {"n": 2}])), version=version)
     assert counts.ratification_differences == 1
     assert findings == [rows.Finding("events", 0, offset, (0, 2), version, "bad", text)]
+
+
+@pytest.mark.parametrize(
+    ("ranking", "text"),
+    [(JobRanking("g"), "limit of 1 for its group"), (JobRanking(rotate_ties=True), "belongs before")],
+)
+def test_a_result_that_ignores_the_ranking_is_found(task, monkeypatch, ranking, text):
+    monkeypatch.setattr(EventBlock, "with_rankings", lambda block, defaults: block)
+    _, findings = run(task, ranking=ranking)
+    assert text in findings[0].text
 
 
 def test_a_fault_of_the_scanner_is_found(task, monkeypatch):

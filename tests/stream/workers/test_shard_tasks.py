@@ -23,6 +23,7 @@ from tocsin.stream.queries.shard_pass import match_shards
 from tocsin.stream.workers import event_batch, pieces, rows, spool
 from tocsin.stream.workers.decoding import Decoding, EventDecoder, event_decoder
 from tocsin.stream.workers.indexer import IndexedPartition, index_records
+from tocsin.stream.workers.match_task import JobRanking
 from tocsin.stream.workers.matcher import MatchTask, match_batches
 from tocsin.stream.workers.shard_candidates import ORDER, SCHEMA, shard_candidates
 from tocsin.stream.workers.shard_merge import merge_batches
@@ -35,7 +36,9 @@ if TYPE_CHECKING:
 SHARDS = (1, 2, 5)
 
 
-FILTERS: dict[str, Any] = {f"s{n:03}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 5})"} for n in range(200)}
+FILTERS: dict[str, Any] = {
+    f"s{n:03}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 5})", "labels": {"g": str(n % 11 // 3)}} for n in range(200)
+}
 """Every score is shared by many, so ids decide."""
 FILTERS |= {f"é{n}": {"filter": "b > 3", "labels": {"n": str(n)}} for n in range(30)}
 REMOVED = ["s000", "s111", "é7", "never there"]
@@ -86,6 +89,7 @@ EVENTS: list[tuple[bytes | None, Any]] = [
     (b"k", {"c": 1}),
     (None, b'{"a":'),
     (None, {"a": 6, "$top": 1000}),
+    (None, {"a": [1, 4], "b": 9, "$top": {"group_by": "g", "group_limit": 2, "seed": 5}}),
 ]
 
 
@@ -125,6 +129,9 @@ VARIANTS: list[dict[str, Any]] = [
     {"include_event": True, "top": 2, "matches_at_once": 8},
     {"matches_at_once": 1, "committed": {0: 31}},
     {"emit": "event", "top": 5, "committed": {0: 45, 1: 5}},
+    {"ranking": JobRanking("g", 3)},
+    {"ranking": JobRanking(rotate_ties=True), "emit": "event"},
+    {"ranking": JobRanking("g", 2, True), "top": 5, "matches_at_once": 8},
 ]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Final
 
@@ -37,7 +37,12 @@ def decode_lines(lines: Iterable[Line]) -> Iterator[str]:
 
 
 def csv_records(
-    sample: Sequence[Line], rest: Iterator[Line] | None, separator: str, limit: int, text_columns: Collection[str]
+    sample: Sequence[Line],
+    rest: Iterator[Line] | None,
+    separator: str,
+    limit: int,
+    text_columns: Collection[str],
+    is_typed: Callable[[str], bool] | None = None,
 ) -> Iterator[Record]:
     """Yield a record for each non-empty row below the header.
 
@@ -51,6 +56,8 @@ def csv_records(
         The largest size of a record in bytes.
     text_columns
         The columns that stay text, whatever they contain.
+    is_typed
+        If the rows are not events, tells the only columns whose types are inferred.
     """
     csv.field_size_limit(max(limit, csv.field_size_limit()))
     rows = read_rows(decode_lines(_whole(chain(sample, rest or ()), limit)), separator, limit + CHUNK_BYTES)
@@ -64,7 +71,9 @@ def csv_records(
     header = find_header(known[:LAYOUT_ROWS])
     _check_header(header, text_columns)
     known = [row for row in known if row.line > header.line and any(row.cells)]
-    has_total = rest is None and len(known) > 1 and _is_total(known[-1], known[:-1])
+    if is_typed is not None:
+        text_columns = [name for name in header.names if not is_typed(name)]
+    has_total = is_typed is None and rest is None and len(known) > 1 and _is_total(known[-1], known[:-1])
     total = known.pop() if has_total else None
     columns = _columns(header, known, separator, text_columns)
     for row in chain(known, rows):

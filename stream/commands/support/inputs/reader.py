@@ -52,7 +52,7 @@ class RecordReader:
     Parameters
     ----------
     file
-        JSON, or for events also CSV, Parquet or a feed; optionally compressed with gzip.
+        JSON or CSV, or for events also Parquet or a feed; optionally compressed with gzip.
     limits
         The size limits of a record.
     has_events
@@ -134,8 +134,14 @@ class RecordReader:
         separator = None if self._source.suffix in _JSON_SUFFIXES else find_separator(texts)
         if not is_csv and (separator is None or sum(bool(line.text.strip()) for line in sample) < 2):
             return self._read_json(chain(sample, lines))
+        rest = None if has_ended else lines
+        if not self._has_events:
+            from tocsin.stream.commands.support.inputs.csv_subscriptions import csv_subscriptions
+
+            self.unit = "row"
+            return csv_subscriptions(sample, rest, separator or ",", self._limit)
         self._select("a CSV file", "row")
-        return csv_records(sample, None if has_ended else lines, separator or ",", self._limit, self._text_columns)
+        return csv_records(sample, rest, separator or ",", self._limit, self._text_columns)
 
     def _read_json(self, lines: Iterator[Line]) -> Iterator[Record]:
         records = JsonRecords(lines, self._limit, self._path or "")
@@ -148,7 +154,9 @@ class RecordReader:
     def _select(self, description: str, unit: str) -> None:
         """Choose a format that only events can have."""
         if not self._has_events:
-            raise TocsinError(f"{self.name} is {description}, but subscriptions must be JSON; write one per line")
+            raise TocsinError(
+                f"{self.name} is {description}, but subscriptions must be JSON or CSV; write one per line"
+            )
         if self._path:
             raise TocsinError(f"{self.name} is {description}, but --records names an array in JSON; omit the option")
         self.unit = unit

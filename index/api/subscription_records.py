@@ -1,0 +1,107 @@
+"""Reads subscriptions as people keep them: as flat records with an ``id``, such as the rows of a table or CSV file."""
+
+from __future__ import annotations
+
+from codecs import BOM_UTF8
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from typing import Any, Final
+
+import numpy as np
+
+from tocsin.index.api.tables import Table, is_table, iterate_rows, read_policy_cell
+from tocsin.schemas.codecs.json_syntax import parse
+from tocsin.schemas.codecs.wire_subscription import max_json_depth
+from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.limits import NO_LIMITS
+
+_Pair = tuple[Any, dict[str, Any]]
+
+LABEL_PREFIX: Final = "labels."
+
+NUMBER_FIELDS: Final = ("priority", "threshold")
+_FLAG_FIELDS: Final = ("paused", "strict")
+_OBJECT_FIELDS: Final = ("alert", "labels", "expression")
+_FLAGS: Final = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
+
+
+def iterate_subscriptions(subscriptions: Iterable[Any] | Mapping[str, Any] | Table) -> Iterable[Any]:
+    """Return the items of a mapping or other iterable, with an ``(id, fields)`` pair for each row, record or line."""
+    if isinstance(subscriptions, Mapping):
+        return subscriptions.items()
+    rows: Iterable[Any] = iterate_rows(subscriptions)
+    return map(_row_pair, rows) if is_table(subscriptions) else _record_pairs(rows)
+
+
+def read_fields(row: Mapping[Any, Any]) -> dict[str, Any]:
+    """Return the fields of a JSON record for a row. An invalid cell is left for the validation to reject.
+
+    Empty cells are omitted, ``labels.x`` becomes the label ``x``, and texts are read as their field's type.
+    """
+    fields: dict[str, Any] = {}
+    labels: dict[str, Any] = {}
+    for name, cell in row.items():
+        if (isinstance(cell, float | np.floating) and cell != cell) or (isinstance(cell, str) and not cell):
+            continue  # pandas fills an empty cell with NaN
+        if isinstance(name, str) and name.startswith(LABEL_PREFIX):
+            labels[name.removeprefix(LABEL_PREFIX)] = cell
+        else:
+            fields[name] = _read_cell(name, cell)
+    listed = fields.get("labels")
+    if isinstance(listed, dict) or (labels and listed is None):  # a struct has the labels of all rows
+        both = [pair for given in (listed or {}, labels) for pair in given.items()]
+        fields["labels"] = {name: _to_text(label) for name, label in both if label is not None}
+    elif labels:
+        fields |= {LABEL_PREFIX + name: label for name, label in labels.items()}
+    return fields
+
+
+def _record_pairs(items: Iterable[Any]) -> Iterator[Any]:
+    for number, item in enumerate(items, 1):
+        if isinstance(item, str | bytes):
+            text = item.encode(errors="surrogatepass") if isinstance(item, str) else item
+            text = text.removeprefix(BOM_UTF8).strip()
+            if text:
+                yield _record_pair(_decode_line(text, number), number, dict) if text.startswith(b"{") else item
+        else:
+            yield _record_pair(item, number, read_fields) if isinstance(item, Mapping) else item
+
+
+def _record_pair(record: Mapping[str, Any], number: int, read: Callable[[Any], dict[str, Any]]) -> _Pair:
+    if "id" not in record:
+        raise TypeError(f"the subscription record at position {number:,} has no field 'id'; add one")
+    return _split_id(read(record))
+
+
+def _row_pair(row: Mapping[str, Any]) -> _Pair:
+    if "id" not in row:
+        raise TocsinError(f"the table of subscriptions has no column 'id'; it has {', '.join(row)!r:.200}")
+    return _split_id(read_fields(row))
+
+
+def _split_id(fields: dict[str, Any]) -> _Pair:
+    return _to_text(fields.pop("id", "")), fields
+
+
+def _decode_line(text: bytes, number: int) -> Any:
+    try:
+        return parse(text, "subscription", max_json_depth(NO_LIMITS))
+    except ValidationError as error:
+        raise ValidationError(error.code, f"line {number:,}: {error.message}", error.path) from None
+
+
+def _read_cell(name: str, cell: Any) -> Any:
+    if name in _OBJECT_FIELDS:
+        return read_policy_cell(cell) if name == "alert" or isinstance(cell, str) else cell
+    if name in _FLAG_FIELDS and isinstance(cell, str | int | float):
+        return _FLAGS.get(str(_to_text(cell)).lower(), cell)
+    if name in NUMBER_FIELDS and isinstance(cell, str):
+        with suppress(ValueError):
+            return number if np.isfinite(number := float(cell)) else cell
+    return cell
+
+
+def _to_text(cell: Any) -> Any:
+    """Return the digits of an integer, and any other cell as it is. A gap turns a pandas column into floats."""
+    is_whole = isinstance(cell, float) and cell.is_integer() and abs(cell) < 2**53
+    return str(int(cell)) if is_whole or (isinstance(cell, int | np.integer) and not isinstance(cell, bool)) else cell

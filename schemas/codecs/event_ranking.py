@@ -1,0 +1,65 @@
+"""Validation of the rules that rank an event's matches: in its ``top``, and as the arguments of a call."""
+
+from __future__ import annotations
+
+from numbers import Integral
+from typing import Any, Final
+
+from tocsin.schemas.codecs.event_parts import TOP_LIMIT, event_top
+from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.limits import describe_value
+from tocsin.schemas.records import NO_RANKING, Event, Ranking
+
+_FIELDS: Final = ("limit", *Ranking.__struct_fields__)
+
+
+def read_top(top: Any, path: str) -> tuple[int | None, Ranking]:
+    """Return the top-k limit and the ranking of an event's ``top``: null, the limit, or an object with both."""
+    if type(top) is not dict:
+        return event_top(top, path), NO_RANKING
+    for name in top:
+        if name not in _FIELDS:
+            raise ValidationError(
+                "event.top", f"top has the unknown field {name!r:.40}; expected: {', '.join(_FIELDS)}", path
+            )
+    limit = event_top(top.get("limit"), f"{path}.limit")
+    return limit, to_ranking(top.get("group_by"), top.get("group_limit"), top.get("seed"), path)
+
+
+def format_top(event: Event) -> int | dict[str, Any] | None:
+    """Return the inverse of `read_top`."""
+    if not event.ranking:
+        return event.top
+    values = event.top, event.ranking.group_by, event.ranking.group_limit, event.ranking.seed
+    return {name: value for name, value in zip(_FIELDS, values, strict=True) if value is not None}
+
+
+def to_ranking(group_by: Any, group_limit: Any, seed: Any, path: str = "") -> Ranking:
+    """Validate the rules. An integer seed stands for its digits.
+
+    Raises
+    ------
+    ValidationError
+        ``event.top``.
+    """
+    if group_by is not None and not (_is_text(group_by) and group_by):
+        raise _invalid("group_by", group_by, "the name of a label", path)
+    if group_limit is not None and not (_is_integer(group_limit) and 1 <= group_limit <= TOP_LIMIT):
+        raise _invalid("group_limit", group_limit, f"an integer from 1 to {TOP_LIMIT:,}", path)
+    if seed is not None and not (_is_text(seed) or (_is_integer(seed) and -(2**63) <= seed < 2**64)):
+        raise _invalid("seed", seed, "a string or an integer of at most 64 bits", path)
+    return Ranking(group_by, None if group_limit is None else int(group_limit), None if seed is None else str(seed))
+
+
+def _is_integer(value: Any) -> bool:
+    return type(value) is int or (isinstance(value, Integral) and not isinstance(value, bool))
+
+
+def _is_text(value: Any) -> bool:
+    """Return whether a value is a string without lone surrogates, which have no UTF-8."""
+    return isinstance(value, str) and (value.isascii() or value.encode(errors="replace").decode() == value)
+
+
+def _invalid(name: str, value: Any, expected: str, path: str) -> ValidationError:
+    message = f"{name} is {describe_value(value)}, but must be {expected}"
+    return ValidationError("event.top", message, path and f"{path}.{name}")

@@ -1,0 +1,64 @@
+"""Checks the values that the parts of a time are compared with."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.expression import Attribute, Derive
+from tocsin.schemas.functions.derived import TIME_OF_DAY
+from tocsin.schemas.limits import describe_value
+
+_CYCLES: Final = {
+    "month": (1, 12),
+    "week": (1, 53),
+    "day": (1, 31),
+    "weekday": (1, 7),
+    "hour": (0, 23),
+    "minute": (0, 59),
+    "second": (0, 59),
+}
+"""The lowest and the highest result of each part that repeats."""
+
+_CLOCK: Final = re.compile(r"(?:[01][0-9]|2[0-3]):[0-5][0-9]|24:00")
+
+
+def is_cyclic(attribute: Attribute) -> bool:
+    """Return whether an attribute is a part of a time that starts again after its highest value."""
+    return isinstance(attribute, Derive) and (attribute.function in _CYCLES or attribute.function == TIME_OF_DAY)
+
+
+def check_time_of_day(leaf: Any) -> None:
+    """Reject a value for ``time_of_day`` that is spelt unlike its results, because they are compared as strings."""
+    for path, value in _compared(leaf):
+        if not (isinstance(value, str) and _CLOCK.fullmatch(value)):
+            raise ValidationError(
+                "derive.args",
+                f"{describe_value(value)} is not a time of day; write two digits each for the hour, from 00 to 23, and "
+                "for the minute, as in '06:15'",
+                path,
+            )
+
+
+def describe_impossible_part(leaf: Any, function: str) -> str | None:
+    """Return a message if a leaf counts on a value that the function never gives, such as 0 for Sunday."""
+    if function not in _CYCLES:
+        return None
+    low, high = _CYCLES[function]
+    for path, value in _compared(leaf):
+        is_loose = path in (".gt", ".lt") or (path == ".le" and not isinstance(value, str) and value > high)
+        if isinstance(value, str | bool) or not (is_loose or low <= value <= high):
+            days = ", from Monday to Sunday" * (function == "weekday")
+            return f"{function}() gives the numbers {low} to {high}{days}, and never {describe_value(value)}; use those"
+    return None
+
+
+def _compared(leaf: Any) -> Iterator[tuple[str, Any]]:
+    """Yield the path and the value of each listed value and each bound."""
+    for place, value in enumerate(getattr(leaf, "values", ())):
+        yield f".values[{place}]", value
+    for name in ("gt", "ge", "lt", "le"):
+        if (bound := getattr(leaf, name, None)) is not None:
+            yield f".{name}", bound

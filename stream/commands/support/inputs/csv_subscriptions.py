@@ -1,0 +1,40 @@
+"""Turns the rows of a CSV file into subscription records."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import msgspec
+
+from tocsin.index.api.subscription_records import LABEL_PREFIX, NUMBER_FIELDS, read_fields
+from tocsin.stream.commands.support.inputs.csv_records import csv_records
+from tocsin.stream.commands.support.inputs.source import Line, Record
+
+_ROW_NUMBERS = "column_1"
+"""The name that the reader gives to a first column without one, which pandas and R fill with row numbers."""
+
+
+def csv_subscriptions(
+    sample: Sequence[Line], rest: Iterator[Line] | None, separator: str, limit: int
+) -> Iterator[Record]:
+    """Yield a record for each row; see `csv_records`. Ids and labels stay text, so that 007 keeps its zeros."""
+    for record in csv_records(sample, rest, separator, limit, (), lambda name: _field_name(name) in NUMBER_FIELDS):
+        yield record if record.problem else _to_subscription(record)
+
+
+def _to_subscription(record: Record) -> Record:
+    cells: dict[str, Any] = msgspec.json.decode(record.value)
+    cells.pop(_ROW_NUMBERS, None)
+    row = {_field_name(name): cell for name, cell in cells.items()}
+    if len(row) < len(cells):
+        return Record(record.place, b"", "two columns differ only in case or spacing; remove one")
+    return Record(record.place, msgspec.json.encode(read_fields(row)))
+
+
+def _field_name(column: str) -> str:
+    """Return the field for a heading such as ``Not After``. The name of a label stays as it is."""
+    if column.lower().startswith(LABEL_PREFIX):
+        return LABEL_PREFIX + column[len(LABEL_PREFIX) :]
+    return re.sub(r"[\s-]+", "_", column.lower())
