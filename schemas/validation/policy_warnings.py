@@ -64,7 +64,7 @@ def describe_unrelated_ends(count: int) -> str:
 def describe_object(name: str, field: str) -> str:
     """Return the warning about a policy that names an object, of which ``field`` is a part."""
     return (
-        f"the alert policy reads {name!r:.80}, which is an object and has no value, so all events count as the same; "
+        f"the alert policy reads {name!r:.80}, which is an object and has no value, so it counts as absent; "
         f"name one of its fields, such as {field!r:.80}"
     )
 

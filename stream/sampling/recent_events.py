@@ -17,7 +17,6 @@ from tocsin.index.reference.alert_oracle import DEFAULT_GRACE
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Event
-from tocsin.stream.alerts.clock import GRACE
 from tocsin.stream.client.reader import explained_errors, headers_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.encoding.alert_log import alert_time
@@ -25,6 +24,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
 from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.startup.config_checks import event_decoding
+from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER, parse_original_time
 from tocsin.stream.workers.reference_decoding import decode_record
 
 POLL_TIMEOUT_SECONDS = 15.0
@@ -76,8 +76,9 @@ def sample_of_topic(settings: Settings, size: int) -> Sample:
     records = sorted(_read(settings, ranges), key=lambda record: (record.timestamp()[1], record.offset()), reverse=True)
     sample, valid = decode_records(settings, records)
     truncated = [key for key in ranges if ranges[key] != retained[key]]
-    history = _history(valid, _period_start(records, truncated, now), now)
-    return sample._replace(history=history._replace(grace=round(settings.job.alert_grace_seconds * 1e6)))
+    times = _merged_times(valid, _period_start(records, truncated, now), now)
+    grace = round(settings.job.alert_grace_seconds * 1e6)
+    return sample._replace(history=History(times, now - grace, grace))
 
 
 def read_event_at(settings: Settings, topic: str, partition: int, offset: int) -> Event | None:
@@ -113,13 +114,19 @@ def _period_start(records: list[Message], truncated: Collection[PartitionKey], n
     return max((first.get(key, math.inf) for key in truncated), default=-math.inf)
 
 
-def _history(records: list[Message], start: float, now: int) -> History:
+def _merged_times(records: list[Message], start: float, now: int) -> dict[int, int]:
     """Merge the valid records as the job does, and begin where the merge reaches ``start``."""
     partitions: dict[PartitionKey, list[tuple[int, int]]] = defaultdict(list)
     for at, record in sorted(enumerate(records), key=lambda pair: pair[1].offset() or 0):
         partitions[_partition_of(record)].append((at, alert_time(_timestamp_of(record), now)))
     merged = heapq.merge(*(partitions[key] for key in sorted(partitions)), key=itemgetter(1))
-    return History(dict(dropwhile(lambda pair: pair[1] < start, merged)), now - GRACE)
+    return {at: _original_time(records[at], time) for at, time in dropwhile(lambda pair: pair[1] < start, merged)}
+
+
+def _original_time(record: Message, time: int) -> int:
+    """Return the time of a replayed dead letter, or else the given one."""
+    millis = parse_original_time(dict(headers_of(record)).get(ORIGINAL_TIME_HEADER))
+    return time if millis is None else min(time, millis * 1000)
 
 
 def _partition_of(record: Message) -> PartitionKey:

@@ -98,7 +98,12 @@ def original_timestamps(batch: pa.RecordBatch) -> dict[int, int]:
     ):
         return {}
     values = BatchHeaders(batch).values_of(ORIGINAL_TIME_HEADER).items()
-    return {row: int(value) for row, value in values if value and value.isdigit() and len(value) < 16}
+    return {row: millis for row, value in values if (millis := parse_original_time(value)) is not None}
+
+
+def parse_original_time(value: bytes | None) -> int | None:
+    """Return the milliseconds in an `ORIGINAL_TIME_HEADER`, or None if it is invalid."""
+    return int(value) if value and value.isdigit() and len(value) < 16 else None
 
 
 def metadata_fields(topic: str, key: bytes | None, headers: Headers) -> dict[str, Any]:

@@ -46,7 +46,8 @@ def alerts_firing(
     elif wants_json(json):
         write_line(b"\n".join(map(msgspec.json.encode, incidents)))
     else:
-        print_table(("subscription", "key", "status", "since", "incident"), list(map(_row, incidents)))
+        titles = "subscription", "key", "status", "since", "incident"
+        print_table(titles, list(map(_row, incidents)), whole=("status", "incident"))
 
 
 def _row(incident: Incident) -> tuple[str, ...]:

@@ -17,14 +17,16 @@ def wants_json(json: bool) -> bool:
     return json or not sys.stdout.isatty()
 
 
-def print_table(titles: Sequence[str], rows: Sequence[Sequence[str]], optional: Collection[str] = ()) -> None:
-    """Print users' text as a table. The columns whose titles are ``optional`` are omitted if they are empty."""
+def print_table(
+    titles: Sequence[str], rows: Sequence[Sequence[str]], optional: Collection[str] = (), whole: Collection[str] = ()
+) -> None:
+    """Print users' text as a table. The ``optional`` columns are omitted if empty, and ``whole`` ones never wrap."""
     from rich.table import Table
 
     shown = [at for at, title in enumerate(titles) if title not in optional or any(row[at] for row in rows)]
     table = Table()
     for at in shown:
-        table.add_column(titles[at], overflow="fold")
+        table.add_column(titles[at], overflow="fold", no_wrap=titles[at] in whole)
     for row in rows:
         table.add_row(
             *(printable(row[at][:SHOWN_CHARACTERS]) + "…" * (len(row[at]) > SHOWN_CHARACTERS) for at in shown)

@@ -3,7 +3,11 @@
 import json
 import math
 import time
+from contextlib import nullcontext
+from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import pyarrow as pa
 import pytest
@@ -14,10 +18,13 @@ from tests.support.stream.console import in_process
 from tests.support.stream.indexing import Indexing
 from tocsin.index.tools.preview import preview_filter
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
+from tocsin.stream.commands.client import alerts_firing
+from tocsin.stream.commands.support import kafka, listing
 from tocsin.stream.counts.store import CountStore
 from tocsin.stream.sampling.policy_preview import preview_policy
 from tocsin.stream.sampling.preview_report import report_preview
 from tocsin.stream.sampling.recent_events import History, Sample
+from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
 
 HOT = {"per": ["host"], "on_change": True, "for": "5m", "resolved": True}
 PATTERN = json.dumps({"event_pattern": {"a": [1]}, "alert": {"cooldown": "1m"}})
@@ -251,6 +258,28 @@ def test_a_late_event_neither_stretches_the_period_of_a_sample_nor_is_left_out(f
     publish((1, 10, "a", 95), (1, 30, "a", 95), *((0, minute, "a", 95) for minute in minutes))
     found = alerts(fresh, "--silence", "10m", "--sample", "6")
     assert (found["events"], found["seconds"], found["silent"]) == (4, 120, 0)
+
+
+def test_a_preview_has_the_jobs_grace_period_and_the_original_time_of_a_replayed_event(fresh):
+    now, replayed = time.time_ns() // 1_000_000, [(ORIGINAL_TIME_HEADER, b"1000")]
+    fresh("topics")
+    records = [{"value": '{"host": "a", "load": 95}'}, {"value": '{"host": "a", "load": 5}', "headers": replayed}]
+    fresh.produce(fresh.events, [record | {"partition": 0, "timestamp": now - 120_000} for record in records])
+    assert alerts(fresh, "--per", "host", "--on-change", "--resolved")["resolved"] == 0
+    for grace, silent in ((5, 1), (3600, 0)):
+        assert alerts(fresh, "--silence", "1m", f"--set=job.alert_grace_seconds={grace}")["silent"] == silent
+
+
+def test_the_table_of_what_is_firing_keeps_incident_ids_whole(monkeypatch, capsys):
+    key, since = {"host": ["a" * 99]}, datetime(2026, 3, 1, tzinfo=UTC)
+    incident = library.Incident("s" * 99, {}, key, "firing", since, "5b0c7e41d2a9f368")
+    monkeypatch.setattr(
+        kafka, "open_client", lambda _: nullcontext(SimpleNamespace(firing=lambda *_, **__: [incident]))
+    )
+    monkeypatch.setattr(alerts_firing, "wants_json", bool)
+    monkeypatch.setattr(listing, "console", partial(listing.console, plain_width=80))
+    alerts_firing.alerts_firing(SimpleNamespace(obj=(None, [])))
+    assert incident.incident in capsys.readouterr().out
 
 
 def test_a_timestamp_before_1970_is_not_missing(fresh, publish):

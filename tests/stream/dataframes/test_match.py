@@ -136,6 +136,21 @@ def test_policies_are_validated_but_not_applied_and_cause_a_warning(spark, tmp_p
         match(spark.range(2), frame("struct('1' AS cooldown)"))
 
 
+def test_one_struct_column_holds_every_kind_of_policy_and_a_paused_row_matches_nothing(spark):
+    policy = "per string, on_change boolean, until string, changed string, by double, silence string, "
+    policy += "expect array<struct<host: string, zone: long>>"
+    rows = [
+        ("a", {"on_change": True, "until": "id < 0"}, None),
+        ("b", {"changed": "id", "by": -0.5}, False),
+        ("c", {"per": "host", "silence": "1h30m", "expect": [{"host": "x"}]}, True),
+        ("d", {"per": "zone", "silence": "1w", "expect": [{"zone": 1}, {}]}, None),
+        ("e", None, True),
+    ]
+    frame = spark.createDataFrame(rows, f"id string, alert struct<{policy}>, paused boolean")
+    with pytest.warns(UserWarning, match="does not apply alert policies"):
+        assert ids(match(spark.range(1), frame.withColumn("filter", sf.lit("id >= 0")))) == [["a", "b", "d"]]
+
+
 def test_unsuitable_arguments_are_rejected_before_the_query_runs(spark, tmp_path):
     events, matcher = spark.range(1), tocsin.Matcher()
     valid = spark.range(2).selectExpr("id", "'a = 1' AS filter")
