@@ -16,6 +16,7 @@ from tocsin.index.storage import files
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.stream.jvm.jars import connector_jars
+from tocsin.stream.queries import recent_records
 
 pytest.importorskip("obstore")
 
@@ -50,6 +51,7 @@ def test_a_job_keeps_its_index_in_an_object_store_and_rebuilds_it(
             lost = layout.segment(latest(layout).segments[0].segment.name)
             before = versions(layout)
             files.remove(lost)
+            monkeypatch.setattr(recent_records, "MAX_BYTES", -1)  # in a thread, the job now indexes on the workers
             job.start()
             log = job.process.log.read_text()
             assert f"{lost} is damaged: found" in log
