@@ -23,7 +23,7 @@ from tocsin.index.search.segment_columns import SegmentColumns
 from tocsin.index.search.selection import Rules, first_depths, select
 
 MAX_CANDIDATES = 1_000_000
-"""Events that have more candidates together are matched in halves."""
+"""Events that have more candidates together are matched in parts."""
 
 PlainSearch = Callable[[EventBlock, int | None, Int64s | None], MergedMatches]
 """Takes a block, a limit on its matches and its minimum competitive scores, and returns each event's top k."""
@@ -51,8 +51,9 @@ def match_ranked(
         own = rules if is_whole else rules._replace(table=rules.table[rows])
         found, unsettled, depth, floor = select(candidates, depth, own, events.top, ids, labels)
         if unsettled:
-            again = np.flatnonzero(depth >= 0)
-            pending.append((rows[again], depth[again], floor[again]))
+            pieces = min(unsettled, 1 + int(depth.clip(0).sum()) // MAX_CANDIDATES)  # the engine allocates for all
+            again = np.array_split(np.flatnonzero(depth >= 0), pieces)
+            pending += ((rows[some], depth[some], floor[some]) for some in again)
         if unsettled < len(rows):
             parts.append(found if is_whole else found._replace(event=rows[found.event].astype(np.int32)))
         count += len(found.event)

@@ -84,8 +84,11 @@ class Selection(NamedTuple):
 MAX_DEPTH = 10_000
 """Instead of more candidates than this, all matches are taken."""
 
-_GROWTH = 8
-"""Each round takes this many times as many candidates as the last, so the last round dominates the cost."""
+_GROWTH, _GROWTH_ABOVE_FLOOR = 8, 64
+"""The factors by which the candidates grow in each round. Above a floor, the engine finds only those that exist."""
+
+_FEW_EVENTS, _CHEAP_DEPTH = 8, 32
+"""A round costs few events much more than candidates do, up to the size of the engine's heaps."""
 
 _NO_FLOOR = np.iinfo(np.int64).min
 
@@ -133,6 +136,8 @@ def _fill_depths(rules, top, depth):  # type: ignore[no-untyped-def]
             wanted = 3 * wanted + 2
         elif wanted and rules[event, _HAS_SEED]:
             wanted += wanted // 2 if wanted > 8 else 4
+        if top[event] < wanted < _CHEAP_DEPTH and len(top) <= _FEW_EVENTS:
+            wanted = np.int64(_CHEAP_DEPTH)
         depth[event] = wanted if wanted <= MAX_DEPTH or wanted == top[event] else 0
 
 
@@ -165,7 +170,10 @@ def _select(  # type: ignore[no-untyped-def]
         if depth[own] == 0 or stop - start < depth[own] or (is_full and not (rule[_HAS_SEED] and at == stop)):
             depth[own] = -1
         else:
-            depth[own] = _GROWTH * depth[own] if depth[own] <= MAX_DEPTH // _GROWTH else 0
+            if is_full and depth[own] < MAX_DEPTH:
+                depth[own] = min(_GROWTH_ABOVE_FLOOR * depth[own], MAX_DEPTH)
+            else:
+                depth[own] = _GROWTH * depth[own] if depth[own] <= MAX_DEPTH // _GROWTH else 0
             floor[own], n, unsettled = out_score[n - 1] if is_full else _NO_FLOOR, first, unsettled + 1
     return n, unsettled
 
