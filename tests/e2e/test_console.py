@@ -139,7 +139,7 @@ def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_stat
     expect(page.locator("#live-state")).to_contain_text("live")
     for late in (90, 50, 95):
         api("POST", "/api/events?key=one-partition", {"airport": "SFO", "late": late, "note": MARKUP})
-    wait_for(lambda: api("GET", "/api/firing?subscription=alerting").body["total"], 60, "nothing is firing")
+    wait_for(lambda: api("GET", "/api/firing?subscription=alerting").body["total"], PATIENCE, "nothing is firing")
     expect(page.locator("#firing-note")).to_have_text("not loaded")
     page.click("#load-firing")
     firing = page.locator("#firing li", has_text="airport=SFO")
