@@ -25,15 +25,19 @@ from benchmarks.support import processes
 from benchmarks.support.command import amount, count_or_none, parser
 from benchmarks.support.command import run as run_command
 from benchmarks.support.results import require_file
-from tests.e2e.harness import JobUnderTest
+from tests.e2e.harness import JobUnderTest, set_topic_config
 from tests.faults.report import Report
 from tests.faults.run import Trial
 from tests.faults.world import World
 from tocsin.stream.jvm.broker import Broker
+from tocsin.stream.kafka.topics import ensure_topics
 
 KIND = "none"
 ROUND_SECONDS = 5.0
 """Duration of the load between two checks of the notifications."""
+
+TOMBSTONE_SECONDS = 300
+"""The state remembers each deleted id for the topic's tombstone retention, which is a week by default."""
 
 ROWS = 30
 PROCESSES = ("driver", "JVM", "workers", "merger")
@@ -61,6 +65,8 @@ class SoakWorld(World):
 
     def __init__(self, broker: Broker, folder: Path, seed: int) -> None:
         super().__init__(broker.bootstrap_servers, folder, seed, {KIND: lambda world: world.load(ROUND_SECONDS)}, {})
+        ensure_topics(self.job.settings)
+        set_topic_config(self.servers, self.job.topics.subscriptions, "delete.retention.ms", f"{TOMBSTONE_SECONDS}000")
 
 
 class Samples:
