@@ -155,12 +155,14 @@ class Report:
         for line in [*skipped, *self.total.examples, *self.reasons, *self.ratification()]:
             console.print(line, markup=False)
 
-    def markdown(self, seed: int, commit: str = "driver", shards: int = 1, policies: bool = False) -> str:
+    def markdown(
+        self, seed: int, commit: str = "driver", shards: int = 1, policies: bool = False, pause: float = 0.0
+    ) -> str:
         """Return the table as a Markdown page, with the command that reproduces it."""
         parts = "" if self.runs == 1 else f", in {self.runs} runs with `--resume`"
         options = {"brokers": self.brokers, "commit": commit, "shards": shards}
         given = [f"--{name} {value}" for name, value in options.items() if value not in (1, "driver")]
-        given += ["--policies"] * policies
+        given += ["--policies"] * policies + [f"--pause {pause:g}"] * bool(pause)
         arguments = " ".join([*given, f"--seed {seed}"])
         lines = [
             "# Faults under load",

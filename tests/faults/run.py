@@ -1,7 +1,7 @@
 """Injects faults into a job under load and counts lost, duplicated and wrong notifications and stalls; all must be 0.
 
 Command: ``python -m tests.faults.run --faults 200 [--brokers 3] [--commit tasks] [--shards 2] [--policies]
-[--seed 1] [--table FILE] [--resume FILE]``; ``make faults N=200``.
+[--pause 0] [--seed 1] [--table FILE] [--resume FILE]``; ``make faults N=200``.
 
 The job runs on local[2] with two partitions, reaches one broker through a proxy, and keeps its state on a small disk.
 One writer continuously publishes events and changes a few dozen subscriptions. Faults are 0.1 to 1 s apart. After each
@@ -15,6 +15,7 @@ With ``--brokers 3`` the job connects directly to a replicated cluster, the faul
 
 ``--commit`` sets ``job.commit``. With ``alternating``, each job that takes over uses another mode than the one before.
 ``--policies`` adds subscriptions with alert policies of every kind, whose alerts are checked in the same way.
+``--pause`` slows the load. On a slow machine, most of a run otherwise goes to the backlogs of its restarts.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from benchmarks.support.command import amount, count, count_or_none, parser
+from benchmarks.support.command import amount, amount_or_none, count, count_or_none, parser
 from benchmarks.support.command import run as run_command
 from benchmarks.support.results import require_file
 from tests.faults.cluster import started_cluster
@@ -197,6 +198,7 @@ def run(
     commit: str = "driver",
     shards: int = 1,
     policies: bool = False,
+    pause: float = 0.0,
 ) -> Report:
     """Run a trial with its own brokers, continuing the report ``before``, which gives their number.
 
@@ -207,7 +209,7 @@ def run(
         started_world(folder, seed + before.faults.total(), before.brokers, commit, shards) as world,
         contextlib.closing(world),
     ):
-        world.has_policies = policies
+        world.has_policies, world.pause = policies, pause
         with contextlib.closing(Trial(world, before)) as trial:
             return trial.run(faults, kinds, minutes, on_progress)
 
@@ -221,6 +223,7 @@ def main() -> int:
     cli.add_argument("--commit", choices=COMMITS, default="driver", help="who commits the notifications (driver)")
     cli.add_argument("--shards", type=count, default=1, help="number of shards of the index (1)")
     cli.add_argument("--policies", action="store_true", help="add subscriptions with alert policies")
+    cli.add_argument("--pause", type=amount_or_none, default=0.0, help="seconds between rounds of the load (0)")
     cli.add_argument("--kinds", nargs="+", choices=[*KINDS[1], *KINDS[3]], help="fault kinds (all for these brokers)")
     cli.add_argument("--minutes", type=amount, default=math.inf, help="time limit for new faults (none)")
     cli.add_argument("--table", type=Path, help="write the table to this Markdown file")
@@ -236,7 +239,7 @@ def main() -> int:
     before = Report.load(options.resume) if resumes else Report(brokers=options.brokers)
     if before.brokers != options.brokers:
         raise TocsinError(f"{options.resume} is from a run with --brokers {before.brokers}; pass that, or another file")
-    printed, modes = len(before.reasons), (options.commit, options.shards, options.policies)
+    printed, modes = len(before.reasons), (options.commit, options.shards, options.policies, options.pause)
 
     def on_progress(report: Report) -> None:
         nonlocal printed
