@@ -36,6 +36,7 @@ def browser():
 @pytest.fixture(scope="module")
 def api(live):
     live[1].publish([{"airport": "JFK", "late": minutes, "note": MARKUP} for minutes in (5, 75, 90)])
+    live[1].await_committed(live[0].events_group, live[0].topics.events)  # or a test's subscription could match them
     with served(live[0].settings) as api:
         yield api
 
