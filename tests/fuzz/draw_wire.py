@@ -22,6 +22,7 @@ from tocsin.schemas.expression import (
     In,
     IsObject,
     Leaf,
+    Range,
 )
 
 TOPIC = "events"
@@ -148,12 +149,18 @@ class WireDraw(RecordDraw):
     def _drawn_leaf(self, positive: bool) -> Leaf:
         """Add leaves that are true for some records. Those with a random value are almost never true on a count."""
         if self._odds(0.85):
-            return super()._drawn_leaf(positive)
+            leaf = super()._drawn_leaf(positive)
+            return self._daypart() if self._own.random() < 0.03 else leaf
         name = self._one((*METADATA_NAMES, "$headers") if self._reads_metadata and self._odds(0.7) else PATHS)
         other = self._one(("t", "t", "copy", "$key" if self._reads_metadata else "a"))
         count = In(Derive(COUNT, name), (self._random.randrange(4),))
         same = Compare(name, "eq", other)
         return self._one((count, count, Distinct(name, other), same, IsObject(name), ExplicitNull(name)))
+
+    def _daypart(self) -> Leaf:
+        zone = self._own.choice(((), ("Europe/Berlin",), ("-11:00",), ("Asia/Kathmandu",)))
+        start, end = sorted(self._own.sample(("00:00", "06:15", "08:00", "10:00", "21:00", "24:00"), 2))
+        return Range(Derive("time_of_day", "at", zone), ge=start, lt=end)
 
 
 def _without_depth(value: Any, depth: int) -> Any:
