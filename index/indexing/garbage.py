@@ -63,11 +63,15 @@ def collect(
     candidates = _old_files(layout, superseded, unpublished)
     present = versions(layout)
     needed = set(present[-1:]) | pinned_versions(layout).intersection(present)
-    kept = needed | _recent(layout, present, superseded)
+    ages = files.ages(layout.manifests, MANIFEST)
+    young = {version for version in present if ages.get(layout.manifest(version).name, 0) < superseded}
+    # The grace period starts when a version is superseded, so the age of its successor counts.
+    kept = needed | {version for version, successor in pairwise(present) if successor in young}
     manifests = list(_manifests(layout, needed, kept))
     dropped = [version for version in present if version not in kept]
     for version in dropped:
-        candidates |= dict.fromkeys(_segment_files(layout, version), min(superseded, unpublished))
+        if version not in young:  # otherwise a stalled publisher has reused the number, and will publish again
+            candidates |= dict.fromkeys(_segment_files(layout, version), min(superseded, unpublished))
         files.remove(layout.manifest(version))
     referenced = {path for manifest in manifests for path in _referenced_files(layout, manifest)}
     unused = {path: limit for path, limit in candidates.items() if path not in referenced}
@@ -124,15 +128,6 @@ def _segment_files(layout: IndexDirectory, version: int) -> list[Location]:
     with suppress(DamagedFile):  # its segments then keep the longer grace period
         return [layout.segment(entry.segment.name) for entry in read_manifest(layout, version).segments]
     return []
-
-
-def _recent(layout: IndexDirectory, present: list[int], superseded: float) -> set[int]:
-    """Return the versions that are still within their grace period.
-
-    The period starts when a version is superseded, so it is measured by the age of the successor's manifest.
-    """
-    ages = files.ages(layout.manifests, MANIFEST)
-    return {v for v, successor in pairwise(present) if ages.get(layout.manifest(successor).name, 0) < superseded}
 
 
 def _referenced_files(layout: IndexDirectory, manifest: Manifest) -> list[Location]:

@@ -20,6 +20,7 @@ from tocsin.index.segments.pins import pin_latest, pinned_versions, read_pin, un
 from tocsin.index.storage import files
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.index.storage.files import DamagedFile, Location
+from tocsin.index.tools.inspection import find_damage
 
 
 def test_a_pin_is_written_once_and_returned_on_a_replay(layout: IndexDirectory) -> None:
@@ -107,6 +108,29 @@ def test_a_replaced_segment_goes_with_its_last_version_and_an_unpublished_one_st
         age(path, garbage.SUPERSEDED_SECONDS + 1)
     collect(layout)
     assert [path.exists() for path in paths] == [False, True]
+
+
+def test_the_manifest_of_a_stalled_merge_does_not_give_its_segment_away(
+    layout: IndexDirectory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The merge takes a version number that a collector has freed, and another collector sees that manifest."""
+    history(layout)
+    create = files.create_exclusive
+
+    def stalled(path: Location, content: bytes) -> bool:
+        monkeypatch.setattr(files, "create_exclusive", create)
+        for offset in (6, 7):
+            IndexWriter(layout).publish([segment(layout, f"y{offset}")], [], {0: offset})
+        for present in _present(layout):
+            age(present, garbage.SUPERSEDED_SECONDS + 1)
+        collect(layout)
+        assert create(path, content)
+        collect(layout)
+        return True
+
+    monkeypatch.setattr(files, "create_exclusive", stalled)
+    assert compact(layout, OracleEngine())
+    assert not list(find_damage(layout, versions(layout)))
 
 
 def test_each_kind_of_leftover_is_removed_and_counted_after_its_grace_period(layout: IndexDirectory) -> None:
