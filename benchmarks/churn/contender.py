@@ -1,4 +1,4 @@
-"""One measurement in a process of its own, whose caches are empty. It uses only the public API, so it runs any release.
+"""One measurement in a process of its own, after a short warm-up. It uses only the public API, so it runs any release.
 
 Arguments: the name of a function in `MEASUREMENTS`, a kind of subscription and their number. It prints a `Result`.
 """
@@ -13,6 +13,8 @@ import time
 from collections.abc import Callable
 from statistics import median
 from typing import TypedDict
+
+import psutil
 
 from benchmarks.workloads.saved_searches import KINDS, Body, SavedSearches
 from tocsin import Matcher
@@ -67,7 +69,10 @@ def time_load(workload: Workload) -> float:
 
 
 def time_update(workload: Workload) -> float:
-    """Return the mean CPU time to replace one subscription and match one event, merges included."""
+    """Return the mean CPU time to replace one subscription and match one event.
+
+    It covers the first `UPDATES` changes after a load. Those are too few for a merge if the tail is evaluated directly.
+    """
     time_load(workload)
     updates = [workload.draw(range(number, number + 1)) for number in range(min(UPDATES, workload.count))]
     started = _cpu_seconds()
@@ -83,12 +88,20 @@ def _cpu_seconds() -> float:
 
 
 def time_slowest_step(workload: Workload) -> float:
-    """Return the slowest step, by the clock, while a share of the subscriptions is replaced in small steps."""
+    """Return the slowest step, by the clock, while a share of the subscriptions is replaced in small steps.
+
+    Matches continue until the background merges have ended, because the call that applies their result counts too.
+    """
     time_load(workload)
     seconds = []
     for first in range(0, int(REPLACED_SHARE * workload.count), REPLACED_AT_ONCE):
         step, started = workload.draw(range(first, first + REPLACED_AT_ONCE)), time.perf_counter()
         workload.load(step, first)
+        seconds.append(time.perf_counter() - started)
+    while psutil.Process().children():
+        time.sleep(0.05)
+        started = time.perf_counter()
+        workload.matcher.match(workload.events[0])
         seconds.append(time.perf_counter() - started)
     return max(seconds)
 

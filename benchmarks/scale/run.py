@@ -2,7 +2,8 @@
 
 Workload: `benchmarks.scale.workload`, as filter text. The subscriptions are published while the job runs, always some
 micro-batches ahead of it, on the same cores. The event rate is that of a backlog with top 10. After a restart, all
-matches of a few events must be the oracle's. Memory is the peak proportional set size of the job's processes.
+matches of a few events must be the oracle's. Memory is the peak proportional set size of the job's processes, sampled
+during the load, and again from the moment that the restarted job is ready.
 
 Command: ``python -m benchmarks.scale [--minutes 60] [--size 100000000] [--backlog-seconds 20]``
 """
