@@ -5,6 +5,7 @@
 #   make test-all       also run the exhaustive repetitions: all engines, bounds checks, benchmark scripts
 #   make test-fast      run the quick tests, which need no Java
 #   make upgrade-test   kill a job of each earlier release mid-batch and resume it on the present code
+#   make spark-versions run the DataFrame tests and a job with kills on each supported Spark, and on an older broker
 #   make check          check formatting, lint, types and import layers
 #   make figures        measure the published figures and write their tables (needs a JDK, Maven, Cargo and npm)
 #   make bench          run the end-to-end benchmark
@@ -39,7 +40,7 @@ COMPILE = $(BIN)/tocsin compile
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
 
-.PHONY: help demo console setup test test-all test-fast upgrade-test check figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden golden-log docs lock clean java
+.PHONY: help demo console setup test test-all test-fast upgrade-test spark-versions check figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden golden-log docs lock clean java
 
 help:
 	@sed -n 's/^#   //p' Makefile
@@ -65,6 +66,9 @@ test-fast: $(VENV)/.has-kernels
 
 upgrade-test: setup
 	$(BIN)/pytest tests/upgrade/release_upgrade.py $(ARGS)
+
+spark-versions: setup
+	$(BIN)/python -m tests.spark_versions.run $(ARGS)
 
 check: $(VENV)/.has-dev
 	$(BIN)/ruff check .

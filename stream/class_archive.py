@@ -21,6 +21,7 @@ from tocsin.stream.jvm.archived_classes import archive_file
 from tocsin.stream.spark.environment import require_spark
 from tocsin.stream.spark.heartbeat import beat, beat_batches
 from tocsin.stream.spark.session import spark_session
+from tocsin.stream.spark.shims import gateway_of
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -38,8 +39,6 @@ def make_archive(file: Path) -> None:
         The folder is not writable, Spark fails to start, or the JVM wrote no archive.
     """
     require_spark()
-    from pyspark import SparkContext
-
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.unlink(missing_ok=True)
@@ -53,9 +52,7 @@ def make_archive(file: Path) -> None:
         printed = output_file(log)
         os.environ["SPARK_SUBMIT_OPTS"] = f"-XX:ArchiveClassesAtExit={fresh}"  # applies to Spark, not its launcher
         spark = spark_session(load_settings(None, [f"job.log_file={log}", "job.checkpoint_dir=" + folder]))
-        gateway = SparkContext._gateway
-        assert gateway is not None, "a session has one"
-        java = gateway.proc
+        java = gateway_of(spark).proc
         _exercise(spark, Path(folder) / "progress")
         spark.stop()
         java.stdin.close()  # makes the JVM exit

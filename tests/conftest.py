@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import sys
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -288,12 +289,19 @@ def broker() -> Iterator[BrokerAddress]:
 
 @pytest.fixture(scope="session")
 def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
-    """A Spark session with the job's settings, on two cores."""
+    """A Spark session on two cores, with the job's settings or, with TOCSIN_TEST_SESSION=plain, as a user has it."""
+    from pyspark.sql import SparkSession
+
     from tocsin.stream.config.settings import load_settings
     from tocsin.stream.spark.session import spark_session
 
     log = tmp_path_factory.mktemp("spark") / "spark.log"
     settings = load_settings(None, ["job.master=local[2]", f"job.log_file={log}", "job.name=tests"], {})
-    session = spark_session(settings)
+    if os.environ.get("TOCSIN_TEST_SESSION") == "plain":
+        os.environ["PYSPARK_PYTHON"] = sys.executable
+        plain = {"spark.driver.host": "127.0.0.1", "spark.ui.enabled": "false", "spark.sql.shuffle.partitions": "2"}
+        session = SparkSession.builder.master("local[2]").config(map=plain).getOrCreate()
+    else:
+        session = spark_session(settings)
     yield session
     session.stop()

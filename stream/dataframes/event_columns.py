@@ -12,7 +12,9 @@ from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as sf
 from pyspark.sql import types as st
 
+from tocsin.index.events.event_block import NO_TIME
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.spark.shims import error_condition, without_trailing_zeros
 
 JSON_OPTIONS = {
     # By default Spark writes milliseconds, in the session's time zone.
@@ -23,7 +25,10 @@ JSON_OPTIONS = {
 }
 
 _PLAIN_KEYS = st.StringType, st.NumericType, st.BooleanType
-_INTERVALS = st.DayTimeIntervalType, st.YearMonthIntervalType, st.CalendarIntervalType
+_INTERVALS = st.DayTimeIntervalType, st.YearMonthIntervalType
+_CALENDAR_INTERVAL = "interval"
+"""The type's name. Its class is missing before Spark 4.0."""
+
 _DOUBLE_DIGITS = 15
 """A double holds every integer with this many digits."""
 
@@ -51,10 +56,11 @@ def require_distinct(names: Sequence[str], owner: str) -> None:
 
 
 def event_time(events: DataFrame, time: str | Column | None) -> Column:
-    """Return each event's time in microseconds since the epoch."""
+    """Return each event's time in microseconds since the epoch, or `NO_TIME`."""
     if time is None:
         return sf.unix_micros(sf.current_timestamp())
-    return sf.unix_micros(_typed(events, time, "time", ("timestamp",), "convert it with try_to_timestamp"))
+    column = _typed(events, time, "time", ("timestamp",), "convert it with try_to_timestamp")
+    return sf.coalesce(sf.unix_micros(column), sf.lit(NO_TIME))
 
 
 def event_seed(events: DataFrame, seed: str | Column) -> Column:
@@ -77,7 +83,7 @@ def _unambiguous_names() -> Iterator[None]:
     try:
         yield
     except AnalysisException as error:
-        if not (error.getCondition() or "").startswith("AMBIGUOUS_"):
+        if not error_condition(error).startswith("AMBIGUOUS_"):
             raise
         parameters = error.getMessageParameters() or {}
         name = parameters.get("name") or parameters.get("field") or "the same"
@@ -114,12 +120,12 @@ def _json_value(value: Column, kind: st.DataType) -> Column:
                 value = sf.transform_keys(value, lambda key, _: _json_text(_json_value(key, kind.keyType)))
             return sf.transform_values(value, lambda _, entry: _json_value(entry, kind.valueType))
         case st.DecimalType():
-            return value.cast("variant")  # which is written without trailing zeros
+            return without_trailing_zeros(value)
         case st.DayTimeIntervalType():
             return value.cast(st.DayTimeIntervalType()).cast("decimal(25, 6)")  # the unit is that of the last field
         case st.YearMonthIntervalType():
             return _calendar_interval(value, value.cast(st.YearMonthIntervalType()).cast("int"), sf.lit(0), sf.lit(0))
-        case st.CalendarIntervalType():
+        case _ if kind.typeName() == _CALENDAR_INTERVAL:
             years, months, days, hours, minutes, seconds = (
                 sf.extract(sf.lit(part), value).cast("double") for part in ("Y", "MON", "D", "H", "M", "S")
             )
@@ -148,4 +154,4 @@ def _is_plain(kind: st.DataType) -> bool:
             return isinstance(kind.keyType, _PLAIN_KEYS) and _is_plain(kind.valueType)
         case st.DecimalType():
             return kind.scale == 0 or kind.precision - kind.scale <= _DOUBLE_DIGITS
-    return not isinstance(kind, (st.FloatType, st.DoubleType, *_INTERVALS))
+    return not isinstance(kind, (st.FloatType, st.DoubleType, *_INTERVALS)) and kind.typeName() != _CALENDAR_INTERVAL

@@ -18,6 +18,7 @@ from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.manifest import latest
 from tocsin.index.storage.directory import ALERT_STATE, AnyPath, IndexDirectory
+from tocsin.stream.spark.shims import is_connect
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -75,8 +76,7 @@ class IndexSource:
 
     def for_session(self, spark: SparkSession) -> IndexSource:
         """Upload a copy that is too large for a query of Spark Connect, and return the source that refers to it."""
-        is_connect = type(spark).__module__.startswith("pyspark.sql.connect")
-        if not is_connect or sum(map(len, self.files.values())) <= CONNECT_BYTES:
+        if not is_connect(spark) or sum(map(len, self.files.values())) <= CONNECT_BYTES:
             return self
         with tempfile.TemporaryDirectory(prefix="tocsin-") as folder:
             file = Path(folder, self.name)

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
-import pyarrow as pa
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as sf
 
@@ -20,6 +19,8 @@ from tocsin.stream.dataframes.event_columns import event_json, event_seed, event
 from tocsin.stream.dataframes.index_source import IndexSource
 from tocsin.stream.dataframes.row_matcher import ERROR, MATCHES, SPARK_RESULT, RowMatcher
 from tocsin.stream.dataframes.subscription_rows import ErrorHandler, build_matcher
+from tocsin.stream.jvm.spark_versions import require_dataframe_version
+from tocsin.stream.spark import shims
 
 _RESULT = "_tocsin_result"
 
@@ -77,18 +78,19 @@ def match(
     TocsinError
         A column is unsuitable, two subscriptions have the same id, or the directory has no index.
     """
-    if not isinstance(events, DataFrame):
+    if not shims.is_dataframe(events):
         raise TypeError(
             f"events must be a Spark DataFrame, not {type(events).__module__}.{type(events).__name__}; convert it with "
             "spark.createDataFrame, or pass a pandas or Arrow table to tocsin.Matcher.match_many"
         )
+    require_dataframe_version(shims.session_version(events.sparkSession))
     for name in events.columns:
         if name.lower() in (MATCHES, ERROR):
             raise TocsinError(f"the events already have a column {name!r}, which the result needs; rename it")
     seeds = sf.lit(None).cast("binary") if seed is None else event_seed(events, seed)
     arguments = event_json(events, json, columns), event_time(events, time), seeds
     limit, ranking = to_top(top), to_ranking(group_by, group_limit, None)
-    if isinstance(subscriptions, DataFrame):
+    if shims.is_dataframe(subscriptions):
         subscriptions = build_matcher(subscriptions, limits, on_error)
     source = IndexSource.of(subscriptions)
     if source.policies:
@@ -98,12 +100,8 @@ def match(
             stacklevel=2,
         )
     matcher = RowMatcher(source.for_session(events.sparkSession), limit, limits, analyser(), ranking)
-
-    def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array, pa.Array]]) -> Iterator[pa.Array]:
-        return matcher.match_batches(batches)
-
     # A column function, unlike mapInArrow, keeps watermarks and leaves the other columns in the JVM. If it were
     # deterministic, the optimizer could copy it into a filter on its result and match every event twice.
-    function = sf.arrow_udf(tocsin_match, SPARK_RESULT).asNondeterministic()  # type: ignore[attr-defined]
+    function = shims.struct_udf(events.sparkSession, matcher.match_batches, SPARK_RESULT).asNondeterministic()
     matched = events.select("*", function(*arguments).alias(_RESULT))
     return matched.select("*", f"{_RESULT}.*").drop(_RESULT)

@@ -14,6 +14,7 @@ from tocsin.index.api.subscription_records import LABEL_PREFIX, read_fields
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import Limits
 from tocsin.stream.dataframes.event_columns import JSON_OPTIONS, named_column, require_distinct
+from tocsin.stream.spark.shims import collect_rows
 
 ErrorHandler = Callable[[str, ValidationError], object]
 
@@ -86,7 +87,6 @@ def _check_columns(subscriptions: DataFrame) -> None:
 def _rows(subscriptions: DataFrame) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield each id, empty if it is null, with its record."""
     body = sf.struct(*(named_column(name) for name in subscriptions.columns if name != "id"))
-    table = subscriptions.select(sf.col("id").cast("string"), sf.to_json(body, JSON_OPTIONS).cast("binary")).toArrow()
-    for batch in table.to_batches():
-        for id_, text in zip(batch[0].to_pylist(), batch[1].to_pylist(), strict=True):
-            yield id_ or "", _decode_body(text)
+    records = subscriptions.select(sf.col("id").cast("string"), sf.to_json(body, JSON_OPTIONS).cast("binary"))
+    for id_, text in collect_rows(records):
+        yield id_ or "", _decode_body(text)

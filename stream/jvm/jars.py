@@ -1,7 +1,7 @@
 """Downloads and caches the pinned jars of the Kafka broker and of Spark's Kafka connector.
 
-``broker.lock`` and ``connector.lock`` list every jar with its SHA-256, in jgo's lock format. A download is verified and
-then renamed into the cache, so later starts only check that the files exist and work offline.
+``broker.lock`` and the files in ``connectors`` list every jar with its SHA-256, in jgo's lock format. A download is
+verified and then renamed into the cache, so later starts only check that the files exist and work offline.
 ``python -m tocsin.stream.jvm.jars`` resolves the root artifacts below and rewrites the lock files.
 """
 
@@ -22,13 +22,16 @@ import msgspec
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE, cache_folder
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.console import console
+from tocsin.stream.jvm.spark_versions import Version, format_version, installed_version, require_job_version
 
 BROKER_ROOTS = (
     "org.apache.kafka:kafka_2.13:4.1.1",
     # Kafka logs through SLF4J but ships no binding. "!" keeps this artifact from managing Kafka's dependency versions.
     "org.apache.logging.log4j:log4j-slf4j-impl:2.24.3!",
 )
-CONNECTOR_ROOTS = ("org.apache.spark:spark-sql-kafka-0-10_2.13:4.2.0",)
+CONNECTOR = "org.apache.spark:spark-sql-kafka-0-10_2.13"
+CONNECTOR_VERSIONS = ((4, 0, 0), (4, 0, 5), (4, 1, 1), (4, 1, 4), (4, 2, 0), (4, 2, 1), (4, 3, 0))
+CONNECTOR_ROOTS = tuple(f"{CONNECTOR}:{format_version(version)}" for version in CONNECTOR_VERSIONS)
 
 DOWNLOADS_AT_ONCE = 4
 ATTEMPTS = 3
@@ -67,7 +70,15 @@ def broker_jars(report: ProgressCallback | None = None) -> list[Path]:
 
 def connector_jars(report: ProgressCallback | None = None) -> list[Path]:
     """Return the jars that Spark needs to read from Kafka, downloading what is missing; raises like `broker_jars`."""
-    return _fetch(_locked("connector"), report)
+    return _fetch(_locked(_connector_lock(installed_version())), report)
+
+
+def _connector_lock(spark: Version) -> str:
+    """Return the lock of a connector with Spark's minor version: if possible, the newest that is not newer."""
+    require_job_version(spark)
+    own = [version for version in CONNECTOR_VERSIONS if version[:2] == spark[:2]]
+    chosen = max((version for version in own if version <= spark), default=own[0])
+    return f"connectors/{format_version(chosen)}"
 
 
 def _locked(name: str) -> list[Jar]:
@@ -76,7 +87,7 @@ def _locked(name: str) -> list[Jar]:
 
 
 def _lock_file(name: str) -> Path:
-    return Path(__file__).with_name(f"{name}.lock")
+    return Path(__file__).parent / f"{name}.lock"
 
 
 def _fetch(jars: list[Jar], report: ProgressCallback | None) -> list[Path]:
@@ -185,4 +196,5 @@ def _provided_by_pyspark() -> frozenset[str]:
 
 if __name__ == "__main__":
     _lock("broker", BROKER_ROOTS, frozenset())
-    _lock("connector", CONNECTOR_ROOTS, _provided_by_pyspark())
+    for spark, root in zip(CONNECTOR_VERSIONS, CONNECTOR_ROOTS, strict=True):
+        _lock(_connector_lock(spark), [root], _provided_by_pyspark())

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+
+from tocsin.stream.spark.shims import set_read_limit
 
 if TYPE_CHECKING:
     from pyspark.sql.streaming.query import StreamingQuery
@@ -35,20 +37,5 @@ class BatchSize:
     def observe(self, events: int, seconds: float) -> None:
         """Set the next micro-batch's limit from the size and duration of this one. Call it from the batch function."""
         limit = next_limit(events, seconds)
-        if self._query is not None and limit != self.limit:
-            _set_read_limit(self._query, limit)
+        if self._query is not None and limit != self.limit and set_read_limit(self._query, limit):
             self.limit = limit
-
-
-def _set_read_limit(query: StreamingQuery, limit: int) -> None:
-    """Replace the limit that Spark derived from ``maxOffsetsPerTrigger``, and looks up before each micro-batch.
-
-    Spark has no public way to do so, short of restarting the query and reconnecting all its consumers.
-    """
-    from pyspark import SparkContext
-
-    jvm: Any = SparkContext._jvm
-    rows = getattr(jvm, "org.apache.spark.sql.connector.read.streaming.ReadLimit").maxRows(limit)
-    execution = query._jsq.streamingQuery()
-    limits = execution.uniqueSources()
-    getattr(execution, "uniqueSources_$eq")(limits.updated(limits.head()._1(), rows))

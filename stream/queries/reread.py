@@ -20,15 +20,13 @@ from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import RECORDS_AT_ONCE, TIMEOUT_SECONDS, read_range
+from tocsin.stream.spark.shims import OVERFLOW, repartition_by_id
 from tocsin.stream.workers import pieces, record_headers
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
 __all__ = ["OVERFLOW", "RECORDS_AT_ONCE", "SCHEMA", "SPARK_SCHEMA", "TIMEOUT_SECONDS", "Rereader", "read_ranges"]
-
-OVERFLOW = "overflows when converting to Spark's microsecond-precision TimestampType"
-"""Identifies Spark's error for such a timestamp."""
 
 SCHEMA = pa.schema(
     [
@@ -80,7 +78,7 @@ class Rereader(NamedTuple):
         configuration = clients.reader(self.settings)
         read = partial(read_ranges, configuration, self.topic)
         frame = spark.createDataFrame(ranges)  # from Arrow, since Python rows would start a second worker daemon
-        return frame.repartitionById(len(slots), "task").mapInArrow(read, SPARK_SCHEMA)
+        return repartition_by_id(frame, len(slots), "task").mapInArrow(read, SPARK_SCHEMA)
 
 
 def read_ranges(

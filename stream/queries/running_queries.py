@@ -18,6 +18,7 @@ from tocsin.stream.queries.errors import jvm_error, query_error
 from tocsin.stream.queries.query_plans import QueryPlan
 from tocsin.stream.spark.gateway import NOTICE_SECONDS, jvm_exit_code, suppress_if_jvm_exited
 from tocsin.stream.spark.session import checkpoint_location
+from tocsin.stream.spark.shims import gateway_of
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -121,7 +122,7 @@ class RunningQueries:
         log: Path,
     ) -> None:
         self._spark = spark
-        self._gateway = spark.sparkContext._gateway
+        self._gateway = gateway_of(spark)
         self._progress = progress
         self._outputs = outputs
         self._stop = stop

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from tocsin.index.segments.shards import Shard
 from tocsin.stream.commit.task_rows import Finish, WorkerFunction, keep_in_partition, merge_unless_failed
 from tocsin.stream.common.offsets import SourceTopics
+from tocsin.stream.spark.shims import repartition_by_id
 from tocsin.stream.workers import rows
 from tocsin.stream.workers.matcher import MatchTask
 from tocsin.stream.workers.shard_candidates import ORDER, SPARK_SCHEMA, shard_candidates
@@ -50,7 +51,7 @@ def match_shards(
         second = partial(finish, partial(merge_unless_failed, second))
     matched = [frame.mapInArrow(function, SPARK_SCHEMA) for function in first]
     target = "place" if slots is None else _position_in(slots)
-    gathered = reduce(lambda left, right: left.union(right), matched).repartitionById(partitions, target)
+    gathered = repartition_by_id(reduce(lambda left, right: left.union(right), matched), partitions, target)
     ordered = gathered.sortWithinPartitions(*(gathered[name] if up else gathered[name].desc() for name, up in ORDER))
     return ordered.mapInArrow(second, rows.SPARK_SCHEMA)
 

@@ -11,7 +11,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.commit.task_rows import WorkerFunction
 from tocsin.stream.common.wording import LogFunction
-from tocsin.stream.queries import reread
+from tocsin.stream.spark.shims import is_timestamp_overflow
 from tocsin.stream.workers import rows
 from tocsin.stream.workers.rows import Kind
 
@@ -66,7 +66,7 @@ def run_passes(
         try:
             results: Rows = plan(frame).toArrow().to_batches()
         except Exception as error:  # Py4J's and PySpark's errors have no common base class
-            if reread.OVERFLOW not in str(error):
+            if not is_timestamp_overflow(str(error)):
                 raise
             say("a record's timestamp is not in milliseconds and overflows in Spark; rereading its micro-batch")
             frame = again()

@@ -12,7 +12,6 @@ import sys
 import traceback
 from collections.abc import Callable
 from pathlib import Path
-from socket import socket
 
 SINGLE_THREADED = {
     # NumPy's BLAS starts one thread per core on import. Workers are single-threaded and do not need it.
@@ -22,7 +21,7 @@ SINGLE_THREADED = {
 }
 
 
-Worker = Callable[[socket, bool], int]
+Worker = Callable[..., int]
 """Serves one Spark connection in a forked process and returns the exit code."""
 
 ENGINE = "TOCSIN_ENGINE"
@@ -33,10 +32,9 @@ def main() -> None:
     """Load everything, then serve Spark."""
     os.environ.update({name: value for name, value in SINGLE_THREADED.items() if name not in os.environ})
     with_output_on_stderr(load)
-    from pyspark import daemon
+    from tocsin.stream.spark.shims import serve_workers  # it imports Arrow, which reads the variables above
 
-    daemon.worker = silence_broken_pipe(daemon.worker)  # type: ignore[assignment]
-    daemon.manager()
+    serve_workers(silence_broken_pipe)
 
 
 def load() -> None:
@@ -71,9 +69,9 @@ def silence_broken_pipe(worker: Worker) -> Worker:
     traceback, which breaks a JSON log.
     """
 
-    def quiet(sock: socket, authenticated: bool) -> int:
+    def quiet(*arguments: object) -> int:
         try:
-            return worker(sock, authenticated)
+            return worker(*arguments)
         except BrokenPipeError:
             os._exit(1)
 

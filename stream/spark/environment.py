@@ -14,6 +14,7 @@ from tocsin._distribution import install_command, is_installed
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.jvm.environment import java_environment
 from tocsin.stream.jvm.java import java_home
+from tocsin.stream.jvm.spark_versions import installed_version, require_job_version
 
 PYTHON_SETTING = "spark.pyspark.python"
 
@@ -67,12 +68,12 @@ def require_spark() -> None:
 
 
 def check_pyspark() -> None:
-    """Check that PYTHONPATH does not replace the installed PySpark with another version.
+    """Check that PYTHONPATH does not replace the installed PySpark with another version, and that the job runs on it.
 
     Raises
     ------
     TocsinError
-        It does.
+        A check failed.
     """
     try:
         from pyspark import __version__ as imported
@@ -87,6 +88,7 @@ def check_pyspark() -> None:
         raise TocsinError(
             f"Python imports PySpark from {spec.origin}, which is not a working PySpark {version('pyspark')}; {remedy}"
         )
+    require_job_version(installed_version())
 
 
 def check_worker_python(python: str) -> None:

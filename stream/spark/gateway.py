@@ -10,8 +10,10 @@ import signal
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from types import SimpleNamespace
 from typing import IO, TYPE_CHECKING, Any
+
+from tocsin.stream.spark.shims import keep_signal_handlers as keep_signal_handlers
+from tocsin.stream.spark.shims import launch_gateway
 
 if TYPE_CHECKING:
     from py4j.java_gateway import JavaGateway
@@ -39,11 +41,7 @@ class SigtermIgnoringPopen(subprocess.Popen[bytes]):
 
 def launch(conf: SparkConf, output: IO[bytes]) -> JavaGateway:
     """Launch the JVM as PySpark does, but ignoring SIGTERM as well as SIGINT. Its output goes to ``output``."""
-    from pyspark import java_gateway
-
-    with _ignoring_sigterm(java_gateway):
-        gateway: JavaGateway = java_gateway.launch_gateway(conf, {"stdout": output, "stderr": output})
-    return gateway
+    return launch_gateway(conf, output, SigtermIgnoringPopen)
 
 
 def jvm_exit_code(gateway: JavaGateway, seconds: float = 0.0) -> int | None:
@@ -56,23 +54,6 @@ def jvm_exit_code(gateway: JavaGateway, seconds: float = 0.0) -> int | None:
 
 
 @contextmanager
-def keep_signal_handlers() -> Iterator[None]:
-    """Prevent PySpark from replacing the SIGINT handler.
-
-    PySpark's handler calls into the JVM to cancel jobs, possibly in the middle of another JVM call.
-    """
-    from pyspark.core import context
-
-    module: Any = context
-    original = module.signal
-    module.signal = SimpleNamespace(SIGINT=original.SIGINT, signal=lambda *_: None)
-    try:
-        yield
-    finally:
-        module.signal = original
-
-
-@contextmanager
 def suppress_if_jvm_exited(gateway: JavaGateway) -> Iterator[None]:
     """Suppress errors from shutdown calls if the JVM has already exited."""
     try:
@@ -80,14 +61,3 @@ def suppress_if_jvm_exited(gateway: JavaGateway) -> Iterator[None]:
     except Exception:  # from Py4J or the operating system
         if jvm_exit_code(gateway, NOTICE_SECONDS) is None:
             raise
-
-
-@contextmanager
-def _ignoring_sigterm(module: Any) -> Iterator[None]:
-    """Make ``module`` launch processes with `SigtermIgnoringPopen`; PySpark overwrites a caller's ``preexec_fn``."""
-    original = module.Popen
-    module.Popen = SigtermIgnoringPopen
-    try:
-        yield
-    finally:
-        module.Popen = original

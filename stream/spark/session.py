@@ -16,9 +16,9 @@ from tocsin.stream.jvm.archived_classes import archive_options
 from tocsin.stream.jvm.environment import COLLECTOR, LOCALE_OPTIONS
 from tocsin.stream.jvm.jars import connector_jars
 from tocsin.stream.jvm.token_handler import token_handler_jars
-from tocsin.stream.spark import daemon
+from tocsin.stream.spark import daemon, shims
 from tocsin.stream.spark.environment import is_local, is_submitted, spark_environment
-from tocsin.stream.spark.gateway import keep_signal_handlers, launch
+from tocsin.stream.spark.gateway import launch
 from tocsin.stream.spark.scratch import create_scratch, socket_folder
 from tocsin.stream.spark.submitted import add_to_class_path, submitted_settings
 
@@ -33,6 +33,7 @@ JARS, JAVA_OPTIONS, DRIVER_MEMORY = "spark.jars", "spark.driver.extraJavaOptions
 SERIAL_COLLECTOR = "-XX:+UseSerialGC"
 
 CHECKPOINTS = "org.apache.spark.sql.execution.streaming.checkpointing.FileSystemBasedCheckpointFileManager"
+"""Earlier releases offered this name. `shims.checkpoint_manager` has the class of each version."""
 
 
 def spark_session(settings: Settings) -> SparkSession:
@@ -54,9 +55,7 @@ def spark_session(settings: Settings) -> SparkSession:
     from pyspark import SparkContext
     from pyspark.sql import SparkSession
 
-    # Without a context, PySpark would look for a Spark Connect session if the environment names one.
-    active = None if SparkContext._active_spark_context is None else SparkSession.getActiveSession()
-    if active is not None:
+    if (active := shims.active_session()) is not None:
         return active
     jars = [*connector_jars(), *token_handler_jars(settings)]
     log = log_to_file(settings)
@@ -67,11 +66,10 @@ def spark_session(settings: Settings) -> SparkSession:
     _set_environment(spark_environment(values) | _log_variables(log))
     conf = _conf(values)
     try:
-        gateway = _launch(conf, output_file(log)) if SparkContext._gateway is None else SparkContext._gateway
-        with keep_signal_handlers():
+        gateway = shims.running_gateway() or _launch(conf, output_file(log))
+        with shims.keep_signal_handlers():
             context = SparkContext(conf=conf, gateway=gateway)
-            # PySpark's accumulator server prints a traceback when the JVM dies. The job reports that itself.
-            context._accumulatorServer.handle_error = lambda *_: None  # type: ignore[method-assign]
+            shims.silence_accumulator_server(context)
             return SparkSession(context)
     except Exception as error:  # py4j, PySpark and the operating system each raise their own
         ends = "\n".join(f"{file} ends with:\n{_end_of(file)}" for file in (log, output_file(log)))
@@ -129,7 +127,7 @@ def spark_settings(settings: Settings, jars: list[Path], scratch: Path | None = 
         # Write checkpoint files by a plain write and rename, without Hadoop's child process and checksum file for each.
         # This affects only file: URLs; shared file systems keep their own implementations.
         "spark.hadoop.fs.file.impl": "org.apache.hadoop.fs.RawLocalFileSystem",
-        "spark.sql.streaming.checkpointFileManagerClass": CHECKPOINTS,
+        "spark.sql.streaming.checkpointFileManagerClass": shims.checkpoint_manager(),
         # Keep the checkpoint private like the job's other files; Hadoop ignores the process's umask.
         "spark.hadoop.fs.permissions.umask-mode": "077",
         # Enough rows per Arrow batch to fill the kernels' blocks.

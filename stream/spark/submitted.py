@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from tocsin.index.tools.parent_process import exit_with_parent
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.spark import shims
 from tocsin.stream.spark.environment import check_pyspark
 
 MASTER, NAME = "spark.master", "spark.app.name"
@@ -41,21 +42,19 @@ def attach(settings: Settings) -> Settings:
         ``spark-submit`` belongs to another version of Spark.
     """
     check_pyspark()
-    from pyspark.java_gateway import ensure_callback_server_started
-
-    gateway = _gateway()
-    ensure_callback_server_started(gateway)
+    gateway = shims.connect_gateway()
+    shims.start_callback_server(gateway)
     java_signal = gateway.jvm.sun.misc.Signal
     for name in ("TERM", "INT"):
         java_signal.handle(java_signal(name), _SignalForwarder())
     threading.Thread(target=exit_with_parent, args=(os.getppid(),), name="spark-submit", daemon=True).start()
     spark = {name: value for name, value in settings.spark.items() if name != MASTER}
-    return replace(settings, job=replace(settings.job, master=_properties()[MASTER]), spark=spark)
+    return replace(settings, job=replace(settings.job, master=shims.jvm_settings()[MASTER]), spark=spark)
 
 
 def submitted_settings() -> dict[str, str]:
     """Return the Spark settings from the command line and ``spark-defaults.conf``, except the master."""
-    values = _properties()
+    values = shims.jvm_settings()
     del values[MASTER]
     if values.get(NAME) == Path(sys.argv[0]).name:  # the default; the job's name is more useful
         del values[NAME]
@@ -64,20 +63,7 @@ def submitted_settings() -> dict[str, str]:
 
 def add_to_class_path(jars: Iterable[Path]) -> None:
     """Add jars to the running JVM as ``--jars`` would have. The setting ``spark.jars`` now reaches only executors."""
-    java = _gateway().jvm.java
+    java = shims.connect_gateway().jvm.java
     loader = java.lang.Thread.currentThread().getContextClassLoader()
     for jar in jars:
         loader.addURL(java.io.File(str(jar)).toURI().toURL())
-
-
-def _properties() -> dict[str, str]:
-    from pyspark import SparkConf
-
-    return dict(SparkConf(_jvm=_gateway().jvm).getAll())
-
-
-def _gateway() -> Any:
-    from pyspark import SparkContext
-
-    SparkContext._ensure_initialized()  # connects to the JVM, without creating a context
-    return SparkContext._gateway

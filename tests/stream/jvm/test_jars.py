@@ -15,6 +15,9 @@ import pytest
 from tocsin.index.storage.cache_folder import cache_folder
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.jvm import jars
+from tocsin.stream.jvm.spark_versions import installed_version, parse_version
+
+CONNECTOR = jars._connector_lock(installed_version())
 
 JAR = b"the bytes of a jar"
 
@@ -46,7 +49,8 @@ def _thing(content: bytes = JAR, name: str = "thing") -> jars.Jar:
 
 
 def test_the_locks_pin_every_root_and_name_no_host() -> None:
-    for name, roots in (("broker", jars.BROKER_ROOTS), ("connector", jars.CONNECTOR_ROOTS)):
+    connectors = zip(map(jars._connector_lock, jars.CONNECTOR_VERSIONS), zip(jars.CONNECTOR_ROOTS), strict=True)
+    for name, roots in (("broker", jars.BROKER_ROOTS), *connectors):
         locked = {f"{jar.group}:{jar.artifact}:{jar.version}" for jar in jars._locked(name)}
         assert {root.rstrip("!") for root in roots} <= locked
         assert "://" not in jars._lock_file(name).read_text()
@@ -54,13 +58,18 @@ def test_the_locks_pin_every_root_and_name_no_host() -> None:
     assert versions["kafka-clients"] == versions["kafka_2.13"]
 
 
+@pytest.mark.parametrize(("spark", "lock"), [("4.0.0.dev0", "4.0.0"), ("4.1.0+vendor", "4.1.1"), ("4.0.99", "4.0.5")])
+def test_each_spark_gets_its_own_connector(spark: str, lock: str) -> None:
+    assert jars._connector_lock(parse_version(spark)) == f"connectors/{lock}"
+
+
 def test_the_connector_brings_nothing_that_pyspark_has() -> None:
-    assert jars._provided_by_pyspark().isdisjoint(jar.artifact for jar in jars._locked("connector"))
+    assert jars._provided_by_pyspark().isdisjoint(jar.artifact for jar in jars._locked(CONNECTOR))
 
 
 def test_the_jars_in_the_cache_are_the_locked_ones() -> None:
     paths = jars.broker_jars() + jars.connector_jars()
-    locked = jars._locked("broker") + jars._locked("connector")
+    locked = jars._locked("broker") + jars._locked(CONNECTOR)
     for path, jar in zip(paths, locked, strict=True):
         assert hashlib.sha256(path.read_bytes()).hexdigest() == jar.sha256
 

@@ -1,0 +1,51 @@
+"""The versions of Spark that Tocsin runs on."""
+
+from __future__ import annotations
+
+import re
+import sys
+from importlib.metadata import version
+
+from tocsin.schemas.errors import TocsinError
+
+Version = tuple[int, ...]
+"""Major, minor and patch number."""
+
+JOB_VERSIONS = ((4, 0), (4, 1), (4, 2), (4, 3))
+OLDEST_FOR_DATAFRAMES = (3, 5)
+"""`tocsin.spark.match` uses only public API, so it has no newest version."""
+
+
+def parse_version(text: str) -> Version:
+    """Return the numbers of a version, without a suffix such as ``.dev0`` or ``-amzn-1``."""
+    found = re.match(r"(\d+)\.(\d+)(?:\.(\d+))?", text)
+    return (0, 0, 0) if found is None else tuple(map(int, found.groups("0")))
+
+
+def format_version(numbers: Version) -> str:
+    """Return a version as text."""
+    return ".".join(map(str, numbers))
+
+
+def installed_version() -> Version:
+    """Return PySpark's version, without the slow import. A cluster's own PySpark may lack package metadata."""
+    return parse_version(getattr(sys.modules.get("pyspark"), "__version__", None) or version("pyspark"))
+
+
+def require_job_version(found: Version) -> None:
+    """Raise `TocsinError` unless the job runs on this version."""
+    if found[:2] not in JOB_VERSIONS:
+        oldest, newest = format_version(JOB_VERSIONS[0]), format_version(JOB_VERSIONS[-1])
+        raise TocsinError(
+            f"the job runs on Spark {oldest} to {newest}, and this is PySpark {format_version(found)}; install the "
+            f"version of your cluster, for example with: pip install 'pyspark=={newest}.*'"
+        )
+
+
+def require_dataframe_version(found: Version) -> None:
+    """Raise `TocsinError` unless `tocsin.spark.match` runs on this version."""
+    if found < OLDEST_FOR_DATAFRAMES:
+        raise TocsinError(
+            f"tocsin.spark needs Spark {format_version(OLDEST_FOR_DATAFRAMES)} or newer, and this is "
+            f"{format_version(found)}; upgrade Spark, or call tocsin.Matcher in a function of your own"
+        )

@@ -1,0 +1,270 @@
+"""Everything that differs between Spark's versions, and every use of Spark's private API.
+
+A private hook that serves only speed or tidiness may be missing. The job then runs without it, and logs that once.
+"""
+
+from __future__ import annotations
+
+import logging
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from functools import cache
+from types import SimpleNamespace
+from typing import IO, TYPE_CHECKING, Any
+
+import pyarrow as pa
+
+from tocsin.schemas.errors import first_line
+from tocsin.stream.jvm.spark_versions import Version, installed_version, parse_version
+
+if TYPE_CHECKING:
+    from py4j.java_gateway import JavaGateway
+    from pyspark import SparkConf, SparkContext
+    from pyspark.errors import PySparkException
+    from pyspark.sql import Column, DataFrame, SparkSession
+    from pyspark.sql.streaming.query import StreamingQuery
+    from typing_extensions import TypeIs
+
+LOG = logging.getLogger("tocsin.spark")
+
+OVERFLOW = "overflows when converting to Spark's microsecond-precision TimestampType"
+"""Identifies the error of Spark's Kafka source for a timestamp that it cannot represent."""
+
+ARGUMENT_TYPES = (pa.binary(), pa.int64(), pa.binary())
+ArrowFunction = Callable[[Iterator[tuple[pa.Array, ...]]], Iterator[pa.Array]]
+
+
+# Differences between the versions
+
+
+def checkpoint_manager() -> str:
+    """Return the class that writes checkpoint files through Hadoop's ``FileSystem``."""
+    package = "streaming.checkpointing" if installed_version() >= (4, 1) else "streaming"
+    return f"org.apache.spark.sql.execution.{package}.FileSystemBasedCheckpointFileManager"
+
+
+def is_timestamp_overflow(message: str) -> bool:
+    """Return whether an error's text means that the Kafka source cannot represent a timestamp."""
+    # Earlier connectors let Java's own error pass.
+    return OVERFLOW in message or ("long overflow" in message and "KafkaRecordToRowConverter" in message)
+
+
+def repartition_by_id(frame: DataFrame, partitions: int, target: str | Column) -> DataFrame:
+    """Shuffle each row to the partition whose number is in ``target``."""
+    if installed_version() >= (4, 1):
+        return frame.repartitionById(partitions, target)
+    return _repartition_by_hash(frame, partitions, target)
+
+
+def _repartition_by_hash(frame: DataFrame, partitions: int, target: str | Column) -> DataFrame:
+    from pyspark.sql import functions as sf
+
+    keys = sf.expr(f"array({', '.join(f'{key}L' for key in _hash_keys(partitions))})")
+    return frame.repartition(partitions, keys[sf.pmod(target, sf.lit(partitions))])
+
+
+@cache
+def _hash_keys(partitions: int) -> list[int]:
+    """Return for each partition a number that Spark's hash partitioning sends there."""
+    from pyspark.sql import SparkSession
+
+    # So many numbers miss a partition with a probability of e^-40.
+    numbers = SparkSession.active().range(0, 40 * partitions, 1, 1)
+    keys = dict(map(tuple, numbers.selectExpr(f"pmod(hash(id), {partitions})", "id").collect()))
+    return [keys[partition] for partition in range(partitions)]
+
+
+def session_version(spark: SparkSession) -> Version:
+    """Return the version whose features a session has. With Spark Connect, the client and the server can differ."""
+    return min(installed_version(), parse_version(spark.version))
+
+
+def is_dataframe(value: object) -> TypeIs[DataFrame]:
+    """Return whether a value is a Spark DataFrame. Before 4.0, those of Spark Connect have a class of their own."""
+    classes = {f"{kind.__module__}.{kind.__name__}" for kind in type(value).__mro__}
+    return not classes.isdisjoint({"pyspark.sql.dataframe.DataFrame", "pyspark.sql.connect.dataframe.DataFrame"})
+
+
+def is_connect(spark: SparkSession) -> bool:
+    """Return whether a session is one of Spark Connect."""
+    return type(spark).__module__.startswith("pyspark.sql.connect")
+
+
+def collect_rows(frame: DataFrame) -> Iterator[tuple[Any, ...]]:
+    """Yield the rows of a frame as tuples, through Arrow where Spark offers that."""
+    if installed_version() < (4, 0):
+        yield from map(tuple, frame.collect())
+        return
+    for batch in frame.toArrow().to_batches():
+        yield from zip(*(column.to_pylist() for column in batch.columns), strict=True)
+
+
+def error_condition(error: PySparkException) -> str:
+    """Return the name of an error's condition, or "" if it has none."""
+    return (error.getCondition() if installed_version() >= (4, 0) else error.getErrorClass()) or ""
+
+
+def without_trailing_zeros(decimal: Column) -> Column:
+    """Return a decimal column that ``to_json`` writes without trailing zeros, where Spark can do that."""
+    return decimal.cast("variant") if installed_version() >= (4, 0) else decimal
+
+
+def struct_udf(spark: SparkSession, function: ArrowFunction, result: str) -> Any:
+    """Return a user-defined function of columns with the `ARGUMENT_TYPES`, whose result is a struct.
+
+    Before 4.1 the columns pass through pandas, which would round the longs if one were null.
+    """
+    from pyspark.sql import functions as sf
+
+    if session_version(spark) >= (4, 1):
+
+        def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array, pa.Array]]) -> Iterator[pa.Array]:
+            return function(batches)
+
+        return sf.arrow_udf(tocsin_match, result)
+    return sf.pandas_udf(_through_pandas(function), result)  # type: ignore[call-overload]
+
+
+def _through_pandas(function: ArrowFunction) -> Callable[[Iterator[Any]], Iterator[Any]]:
+    from pandas import DataFrame, Series
+
+    def tocsin_match(batches: Iterator[Any]) -> Iterator[Any]:
+        columns = (tuple(map(pa.array, batch, ARGUMENT_TYPES)) for batch in batches)
+        for structs in function(columns):
+            yield pa.RecordBatch.from_struct_array(structs).to_pandas(maps_as_pydicts="strict")
+
+    # Spark infers the kind of function from these. It would not find a local import by its name.
+    tocsin_match.__annotations__ = {"batches": Iterator[tuple[Series, Series, Series]], "return": Iterator[DataFrame]}
+    return tocsin_match
+
+
+# Private API that the job needs
+
+
+def running_gateway() -> JavaGateway | None:
+    """Return this process's connection to Spark's JVM, if it has one."""
+    from pyspark import SparkContext
+
+    return SparkContext._gateway
+
+
+def connect_gateway() -> Any:
+    """Return the connection to the JVM of ``spark-submit``, without creating a context."""
+    from pyspark import SparkContext
+
+    SparkContext._ensure_initialized()
+    return SparkContext._gateway
+
+
+def gateway_of(spark: SparkSession) -> Any:
+    """Return a session's connection to its JVM."""
+    return spark.sparkContext._gateway
+
+
+def launch_gateway(conf: SparkConf, output: IO[bytes], popen: type) -> JavaGateway:
+    """Launch the JVM as PySpark does, with another ``Popen``. PySpark would overwrite a caller's ``preexec_fn``."""
+    from pyspark import java_gateway
+
+    with _replaced(java_gateway, "Popen", popen, "a signal to the process group stops the JVM before the driver"):
+        gateway: JavaGateway = java_gateway.launch_gateway(conf, {"stdout": output, "stderr": output})
+    return gateway
+
+
+def start_callback_server(gateway: JavaGateway) -> None:
+    """Let the JVM call Python objects."""
+    from pyspark.java_gateway import ensure_callback_server_started
+
+    ensure_callback_server_started(gateway)
+
+
+def jvm_settings() -> dict[str, str]:
+    """Return the Spark settings that ``spark-submit`` has given the JVM."""
+    from pyspark import SparkConf
+
+    return dict(SparkConf(_jvm=connect_gateway().jvm).getAll())
+
+
+def active_session() -> SparkSession | None:
+    """Return the active session. Without a context, PySpark would look for one of Spark Connect."""
+    from pyspark import SparkContext
+    from pyspark.sql import SparkSession
+
+    return None if SparkContext._active_spark_context is None else SparkSession.getActiveSession()
+
+
+# Private hooks that the job can do without
+
+
+def keep_signal_handlers() -> AbstractContextManager[None]:
+    """Prevent PySpark from replacing the SIGINT handler.
+
+    PySpark's handler calls into the JVM to cancel jobs, possibly in the middle of another JVM call.
+    """
+    from pyspark.core import context
+
+    inert = SimpleNamespace(SIGINT=signal.SIGINT, signal=lambda *_: None)
+    return _replaced(context, "signal", inert, "Ctrl-C cancels the running micro-batch")
+
+
+def silence_accumulator_server(context: SparkContext) -> None:
+    """Keep PySpark's accumulator server from printing a traceback when the JVM dies. The job reports that itself."""
+    with _optional("an exit of the JVM also prints a traceback"):
+        context._accumulatorServer.handle_error = lambda *_: None  # type: ignore[method-assign]
+
+
+def serve_workers(wrap: Callable[[Any], Any]) -> None:
+    """Run PySpark's worker daemon, with a wrapper around the function that serves a connection."""
+    from pyspark import daemon
+
+    with _optional("a cancelled task prints a traceback"):
+        daemon.worker = wrap(daemon.worker)
+    daemon.manager()
+
+
+def set_read_limit(query: StreamingQuery, limit: int) -> bool:
+    """Replace the limit that Spark derived from ``maxOffsetsPerTrigger``, and return whether that worked.
+
+    Spark looks it up before each micro-batch. It has no public way to change it, short of restarting the query and
+    reconnecting all its consumers.
+    """
+    with _optional("micro-batches keep their first size, so a backlog takes longer; set job.max_events_per_batch"):
+        jvm = connect_gateway().jvm
+        rows = getattr(jvm, "org.apache.spark.sql.connector.read.streaming.ReadLimit").maxRows(limit)
+        execution = query._jsq.streamingQuery()
+        limits = execution.uniqueSources()
+        getattr(execution, "uniqueSources_$eq")(limits.updated(limits.head()._1(), rows))
+        return True
+    return False
+
+
+@contextmanager
+def _replaced(module: Any, name: str, value: object, loss: str) -> Iterator[None]:
+    """Replace a module's attribute for the duration of the block."""
+    original = None
+    with _optional(loss):
+        original = getattr(module, name)
+        setattr(module, name, value)
+    try:
+        yield
+    finally:
+        if original is not None:
+            setattr(module, name, original)
+
+
+_reported_losses: set[str] = set()
+
+
+@contextmanager
+def _optional(loss: str) -> Iterator[None]:
+    """End the block if it uses a hook that this Spark lacks, and log once what is lost."""
+    from py4j.protocol import Py4JError, Py4JNetworkError
+
+    try:
+        yield
+    except Py4JNetworkError:
+        raise
+    except (AttributeError, TypeError, Py4JError) as error:
+        if loss not in _reported_losses:
+            _reported_losses.add(loss)
+            LOG.warning("this Spark lacks a hook that Tocsin uses (%s), so %s", first_line(error), loss)

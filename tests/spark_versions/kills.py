@@ -1,0 +1,57 @@
+"""One job through a kill in each commit mode, and through everything that `tocsin.stream.spark.shims` adapts.
+
+`tests.spark_versions.run` runs this file; ``make test`` does not collect it.
+"""
+
+import signal
+from pathlib import Path
+
+from tests.e2e.exchange import Exchange
+from tests.e2e.harness import PATIENCE, JobUnderTest, Topics, started
+from tocsin.stream.commit.progress import MAX_DRIVER_RECORDS
+from tocsin.stream.jvm import broker as embedded
+from tocsin.stream.jvm import jars
+
+NANOSECONDS = 1_767_225_600 * 10**9
+KILLS = {"driver": "events.offsets-sent", "tasks": "events.committed", "auto": "events.produced"}
+
+OLD_BROKER_LOCK = str(Path(__file__).with_name("kafka-3.4.1"))
+"""Written by ``jars._lock``, from ``org.apache.kafka:kafka_2.13:3.4.1``."""
+
+
+def test_on_the_embedded_broker(tmp_path):
+    with embedded.Broker(properties=f"log.message.timestamp.after.max.ms={2**63 - 1}\n") as broker:
+        kill_in_each_mode(broker.bootstrap_servers, tmp_path)
+
+
+def test_on_an_older_broker(tmp_path, monkeypatch):
+    monkeypatch.setattr(embedded, "broker_jars", lambda: jars._fetch(jars._locked(OLD_BROKER_LOCK), None))
+    with embedded.Broker() as broker:
+        kill_in_each_mode(broker.bootstrap_servers, tmp_path)
+
+
+def kill_in_each_mode(servers, folder):
+    topics = Topics()
+    jobs = (JobUnderTest(servers, topics, folder, commit=commit, shards=2, top=3) for commit in (*KILLS, "tasks"))
+    with started(next(jobs), servers) as client:
+        exchange = Exchange(client.job, client)
+        exchange.subscribe(**{f"idle{number}": f"c = {number}" for number in range(2 * MAX_DRIVER_RECORDS)})
+        try:
+            for place in KILLS.values():
+                exchange.publish()
+                exchange.check()
+                exchange.job.arm(place, signal.SIGKILL)
+                exchange.publish()
+                exchange.await_crash()
+                exchange.job = client.job = next(jobs)  # which replaces the settings file
+                exchange.job.start()
+            client.producer.produce(topics.events, b'{"a": 1}', "far", timestamp=NANOSECONDS)
+            assert client.producer.flush(PATIENCE) == 0
+            exchange.publish()
+            exchange.check()
+            assert [(letter["key"], letter["tocsin.reason"]) for letter in client.letters] == [(b"far", "event.time")]
+            assert exchange.job.stop() == 0
+        finally:
+            exchange.job.clean_up()
+    for log in (exchange.job.process.log, *folder.glob("spark.log*")):
+        assert "lacks a hook" not in log.read_text()

@@ -1,0 +1,47 @@
+"""Other versions of Spark get a clear message or a substitute, and a missing hook is reported once."""
+
+import re
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+import tocsin.stream
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.jvm.spark_versions import parse_version, require_dataframe_version, require_job_version
+from tocsin.stream.spark import shims
+
+
+@pytest.mark.parametrize("version", ["3.5.10", "4.4.0", "5.0.0.dev1"])
+def test_the_job_names_the_versions_that_it_runs_on(version):
+    with pytest.raises(TocsinError, match=rf"Spark 4\.0 to 4\.3, and this is PySpark {version[:3]}.*pip install"):
+        require_job_version(parse_version(version))
+
+
+def test_dataframes_need_only_a_least_version():
+    for version in ("3.5.0-amzn-1", "5.0.0"):
+        require_dataframe_version(parse_version(version))
+    with pytest.raises(TocsinError, match=r"needs Spark 3\.5 or newer, and this is 3\.4\.4"):
+        require_dataframe_version(parse_version("3.4.4"))
+
+
+def test_a_missing_hook_is_reported_once(monkeypatch):
+    logged = []
+    monkeypatch.setattr(shims, "_reported_losses", set())
+    monkeypatch.setattr(shims.LOG, "warning", lambda text, *values: logged.append(text % values))
+    monkeypatch.setattr(shims, "connect_gateway", SimpleNamespace)
+    assert [shims.set_read_limit(SimpleNamespace(), 100) for _ in range(2)] == [False, False]
+    [message] = logged
+    assert "job.max_events_per_batch" in message
+
+
+def test_hashing_sends_each_row_to_its_partition(spark):
+    frame = shims._repartition_by_hash(spark.range(21).selectExpr("int(id % 7) AS target"), 7, "target")
+    rows = frame.selectExpr("target", "spark_partition_id()").collect()
+    assert sorted(map(tuple, rows)) == sorted([(target, target) for target in range(7)] * 3)
+
+
+def test_no_other_module_uses_private_attributes_of_spark():
+    private = re.compile(r"\._(jvm|jsc|jsq|jdf|jsparkSession|active_spark_context)\b|[cC]ontext\._\w|java_gateway\.")
+    files = Path(tocsin.stream.__file__).parent.rglob("*.py")
+    assert [file.name for file in files if private.search(file.read_text())] == ["shims.py"]
