@@ -23,6 +23,8 @@ class CatchUp:
 
         The estimate uses the net change of the lag, so it accounts for events that keep arriving.
         """
+        if lag and self._before is not None and lag == self._before[0]:
+            return None  # a long micro-batch is running, and the sample after it covers this time too
         before, self._before = self._before, (lag, now)
         if not lag or before is None or now <= before[1]:
             self._closing = None

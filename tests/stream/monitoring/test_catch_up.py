@@ -18,6 +18,13 @@ def test_the_time_left_is_the_lag_over_the_rate_at_which_it_shrinks() -> None:
     assert catch_up.seconds(0, 106.0) is None
 
 
+def test_samples_within_a_long_micro_batch_do_not_inflate_the_estimate() -> None:
+    catch_up = CatchUp()
+    lags = [3_000] * 10 + [2_000] * 10 + [1_000]
+    estimates = [catch_up.seconds(lag, float(second)) for second, lag in enumerate(lags)]
+    assert [estimate for estimate in estimates if estimate is not None] == [20.0, 10.0]
+
+
 def test_growing_lag_gives_an_infinite_estimate() -> None:
     catch_up = CatchUp()
     catch_up.seconds(10, 0.0)
