@@ -1,4 +1,4 @@
-"""Answers from the oracle while the kernels are being compiled, unless waiting for them is quicker."""
+"""Answers from the oracle while the kernels are not compiled, unless waiting for them is quicker."""
 
 from __future__ import annotations
 
@@ -28,10 +28,20 @@ def match_with_oracle(
     index: MemoryIndex, texts: Sequence[bytes], time: int, top: int, limits: Limits, rankings: Sequence[Ranking] = ()
 ) -> Outcome | None:
     """Match JSON events without any kernel. Return None as soon as the engine would finish sooner."""
+    began = monotonic()
+    try:
+        return _match(index, texts, time, top, limits, rankings)
+    finally:
+        compilation_of(index.engine.name).oracle_seconds += monotonic() - began
+
+
+def _match(
+    index: MemoryIndex, texts: Sequence[bytes], time: int, top: int, limits: Limits, rankings: Sequence[Ranking]
+) -> Outcome | None:
     compilation = compilation_of(index.engine.name)
 
     def is_too_slow(seconds: float) -> bool:
-        return seconds > _REVIEW_SECONDS and (compilation.poll() or seconds > compilation.estimate()[1])
+        return seconds > _REVIEW_SECONDS and seconds > compilation.seconds_to_kernels()
 
     if index.is_outdated or is_too_slow(index.count() * _SECONDS_PER_SUBSCRIPTION):
         return None

@@ -41,6 +41,9 @@ _PRIOR = 0.1
 
 _POLL_SECONDS = 0.1
 
+_BACKGROUND_NICENESS = 10
+"""This leaves a background compilation about a tenth of a core that another process uses too."""
+
 
 class Compilation:
     """The compilation of one engine's kernels, by this process's child or by any other process. Thread-safe.
@@ -51,12 +54,16 @@ class Compilation:
         The file that receives the child's output; None chooses one in the kernel cache.
     error
         The reason why the compilation failed, or None. Kernels are then compiled at their first call.
+    oracle_seconds
+        The time that matchers have spent in the oracle for lack of the kernels.
     """
 
     def __init__(self, engine: str) -> None:
         self.engine = engine
         self.log: Path | None = None
         self.error: str | None = None
+        self.oracle_seconds = 0.0
+        self._inline_seconds = _CPU_SECONDS
         self._is_done = bool(config.DISABLE_JIT)  # type: ignore[attr-defined]
         self._was_interrupted = False
         self._child: subprocess.Popen[bytes] | None = None
@@ -64,8 +71,11 @@ class Compilation:
         self._lock = threading.RLock()
 
     @synchronized
-    def poll(self) -> bool:
-        """Return whether the compilation has finished or failed. Start it if no process is working on it."""
+    def poll(self, background: bool = False) -> bool:
+        """Return whether the compilation has finished or failed. Start it if no process is working on it.
+
+        With ``background``, the caller goes on with its work, so a new child gets a low priority.
+        """
         if self._is_done or self.error is not None:
             return True
         code = None if (child := self._own_child()) is None else child.poll()
@@ -78,12 +88,30 @@ class Compilation:
                 self._was_interrupted = True
             else:
                 self.error = f"the compiling process ended with status {code} (see {self.log})"
+                self._inline_seconds *= 1 - self.estimate()[0]
         elif self._child is None:
             try:
                 self._start()
+                if background and self._child is not None:
+                    _lower_priority(self._child.pid)
             except OSError as error:
                 self.error = str(error)
         return self._is_done or self.error is not None
+
+    def seconds_to_kernels(self) -> float:
+        """Return for how long the oracle is worth using instead of waiting for the kernels; 0 if they are to be called.
+
+        After a failure, the caller would compile them itself. Using the oracle until that has cost as much as
+        compiling takes at most twice as long as the better choice.
+        """
+        if not self.poll(background=True):
+            return self.estimate()[1]
+        left = self._inline_seconds - self.oracle_seconds
+        return 0.0 if self._is_done or left <= 0 or is_marked(self.engine) else left
+
+    def stop_deferring(self) -> None:
+        """Note that kernels are about to be called. After a failure that compiles them, so the oracle saves nothing."""
+        self._inline_seconds = 0.0
 
     def wait(self) -> None:
         """Return when the compilation has finished or failed. Show its progress if standard error is a terminal."""
@@ -210,22 +238,43 @@ def is_inline() -> bool:
 
 
 def poll_kernels(engine: str) -> bool:
-    """Return whether an engine's kernels should be called now. Otherwise they are being compiled in the background."""
+    """Return whether an engine's kernels should be called now. Otherwise the oracle should answer."""
     if is_inline():
         return True
     compilation = compilation_of(engine)
-    is_over = compilation.poll()
-    if compilation.error is not None:
-        _warn_once(f"tocsin: cannot compile in the background, so first calls will be slow: {compilation.error}")
-    elif not is_over:
-        _warn_once("tocsin: compiling the matching kernels in the background, once; matching is slower until then")
-    return is_over
+    is_over = compilation.poll(background=True)
+    _report(compilation, is_over)
+    return is_over and not compilation.seconds_to_kernels()
 
 
 def await_kernels(engine: str) -> None:
-    """Wait until an engine's kernels should be called."""
-    while not poll_kernels(engine):
-        compilation_of(engine).wait()
+    """Wait until an engine's kernels are compiled, or until the calls will have to compile them."""
+    if is_inline():
+        return
+    compilation = compilation_of(engine)
+    if not compilation.poll():
+        _report(compilation, is_over=False)
+        compilation.wait()
+    _report(compilation, is_over=True)
+    compilation.stop_deferring()
+
+
+def _report(compilation: Compilation, is_over: bool) -> None:
+    if compilation.error is not None:
+        _warn_once(
+            f"tocsin: cannot compile in the background: {compilation.error}; matching stays slower until compiling in "
+            "this process pays off, and that call will be slow"
+        )
+    elif not is_over:
+        _warn_once("tocsin: compiling the matching kernels in the background, once; matching is slower until then")
+
+
+def _lower_priority(pid: int) -> None:
+    """Let a child and its future workers yield the CPU, and be the first that Linux kills for lack of memory."""
+    with suppress(OSError):
+        os.setpriority(os.PRIO_PROCESS, pid, os.getpriority(os.PRIO_PROCESS, 0) + _BACKGROUND_NICENESS)
+    with suppress(OSError):
+        Path(f"/proc/{pid}/oom_score_adj").write_text("1000")
 
 
 @cache

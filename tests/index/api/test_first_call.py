@@ -135,6 +135,28 @@ def test_only_work_that_outlasts_the_compilation_waits(compiling, monkeypatch, m
         assert large.result() == [expected] * len(events)
 
 
+@pytest.mark.parametrize("end", ["time", "save"])
+def test_after_a_failed_compilation_the_oracle_answers_until_compiling_pays_off(
+    compiling, monkeypatch, caplog, tmp_path, end
+):
+    expected = answers(filled())
+    monkeypatch.setenv(compilation.MODE_VARIABLE, "background")
+    monkeypatch.setattr(compilation, "writable_folder", lambda: None)
+    compilation._warn_once.cache_clear()
+    with monkeypatch.context() as patch:
+        patch.setattr(Kernel, "__call__", None)
+        matcher = filled()
+        assert answers(matcher) == expected
+        if end == "time":
+            patch.setattr(oracle_search, "monotonic", iter(range(0, 10**6, 1000)).__next__)
+            matcher.match(EVENTS[0])
+    if end == "save":
+        matcher.save(tmp_path)
+    monkeypatch.delattr(oracle_search, "best_matches")
+    assert answers(matcher) == expected
+    assert caplog.text.count("cannot compile in the background") == 1
+
+
 def test_check_explain_and_preview_need_no_kernel(compiling, tmp_path):
     index, event, filter_ = str(tmp_path / "index"), tmp_path / "event.json", "note has 'snow' and delay > 60"
     filled().save(index)

@@ -174,6 +174,27 @@ def test_a_program_that_survives_ctrl_c_resumes_and_shows_progress(programs):
     assert (len(programs.lines("children")), programs.lines("compiled")) == (2, ["shared", "last"])
 
 
+@pytest.mark.parametrize(("program", "niceness"), [("poll_kernels('tiny'); input()", 10), ("await_kernels('tiny')", 0)])
+def test_only_a_compilation_in_the_background_has_a_low_priority(programs, program, niceness):
+    programs.start(program)
+    assert {process.nice() for process in programs.compilers()} == {min(19, os.nice(0) + niceness)}
+
+
+def test_after_the_child_is_killed_the_oracle_is_preferred_for_a_time(programs):
+    program = """
+compiling = compilation.compilation_of('tiny')
+while not poll_kernels('tiny') and compiling.error is None:
+    time.sleep(0.02)
+print(poll_kernels('tiny'))
+compiling.oracle_seconds += compiling.seconds_to_kernels() + 1
+print(poll_kernels('tiny'))
+"""
+    owner = programs.start(program)
+    programs.compilers()[0].kill()
+    output, errors = owner.communicate(timeout=240)
+    assert (output, errors.count("ended with status -9")) == ("False\nTrue\n", 1)
+
+
 def test_a_failed_child_is_reported_once_and_kernels_compile_on_demand(programs):
     program = "await_kernels('broken'); import tiny_steps; print(poll_kernels('broken'), tiny_steps.last(1))"
     output, errors = programs.run(program)
