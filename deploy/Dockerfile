@@ -28,6 +28,8 @@ RUN python -c "from tocsin.stream.jvm.jars import connector_jars; connector_jars
 WORKDIR /data
 ENV TOCSIN_PORTABLE=1
 RUN tocsin compile
+# Kernels for another processor are kept in the volume.
+ENV NUMBA_CACHE_DIR=/data/numba
 
 # The cache must be writable: it also holds local copies of segments when the index is in an object store.
 RUN useradd --uid 1000 --create-home tocsin && chown -R tocsin /data /opt/tocsin/cache

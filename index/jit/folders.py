@@ -1,4 +1,4 @@
-"""The folders of the kernel cache. Files are read from any of them, and written to the first that is writable."""
+"""The folders of the kernel cache. Files are read from any of them, and written to only one."""
 
 from __future__ import annotations
 
@@ -18,11 +18,21 @@ from platformdirs import user_cache_path
 
 @cache
 def cache_folders() -> tuple[Path, ...]:
+    """Return the folders to read. They include the installation's, which ``NUMBA_CACHE_DIR`` must not hide."""
+    return tuple(dict.fromkeys((*_output_folders(), _installed_folder())))
+
+
+def _installed_folder() -> Path:
+    return Path(__file__).absolute().parent / "__pycache__" / f"kernels-{sys.implementation.cache_tag}"
+
+
+@cache
+def _output_folders() -> tuple[Path, ...]:
     """Return the folder in ``NUMBA_CACHE_DIR`` or else in the installation, and if that is read-only, the user's."""
     package, tag = Path(__file__).absolute().parent, sys.implementation.cache_tag
     name = f"tocsin-{tag}-{hashlib.sha256(bytes(package)).hexdigest()[:16]}"  # installations must not evict each other
     chosen = config.CACHE_DIR  # type: ignore[attr-defined]
-    first = Path(chosen).absolute() / name if chosen else package / "__pycache__" / f"kernels-{tag}"
+    first = Path(chosen).absolute() / name if chosen else _installed_folder()
     if not _is_writable(first):
         with suppress(OSError, RuntimeError):  # a process may have no home directory
             second = user_cache_path("numba") / name
@@ -35,8 +45,8 @@ def cache_folders() -> tuple[Path, ...]:
 
 @cache
 def writable_folder() -> Path | None:
-    """Return the first cache folder that this process can write to, if there is one."""
-    return next(filter(_is_writable, cache_folders()), None)
+    """Return the folder that this process writes to, if there is one."""
+    return next(filter(_is_writable, _output_folders()), None)
 
 
 def _is_writable(folder: Path) -> bool:

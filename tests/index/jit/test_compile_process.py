@@ -216,11 +216,24 @@ def test_an_unwritable_cache_falls_back_to_the_users_and_then_to_none(programs):
     assert "set NUMBA_CACHE_DIR" in errors
 
 
+def test_numba_cache_dir_does_not_hide_the_kernels_of_the_installation(programs):
+    program = "from pathlib import Path; from tocsin.index.jit import folders, marker"
+    program += "; folders._installed_folder = lambda: Path('installed').absolute()"
+    program += "; folders.cache_folders.cache_clear(); folders._output_folders.cache_clear()"
+    program += "; folders.writable_folder.cache_clear(); import tiny_steps; tiny_steps.shared(1)"
+    programs.run(f"{program}; marker.mark('tiny')", NUMBA_CACHE_DIR="")
+    assert programs.run(f"{program}; print(poll_kernels('tiny'), tiny_steps.last(1))") == ("True 3\n", "")
+    assert programs.lines("compiled") == ["shared", "last"]
+    for folder, kernel in (("installed", "shared"), ("cache", "last")):
+        (file,) = (programs.folder / folder).rglob("*.nbc")
+        assert kernel in file.name
+
+
 def test_a_missing_or_shared_home_is_not_used(programs):
     (programs.folder / "file").touch()
     (programs.folder / "shared").mkdir()
     (programs.folder / "shared").chmod(0o777)
-    program = "from tocsin.index.jit.folders import cache_folders as folders; print(len(folders()))"
+    program = "from tocsin.index.jit.folders import _output_folders as folders; print(len(folders()))"
     program += "; import pwd; del os.environ['HOME']; pwd.getpwuid = {}.__getitem__; print(len(folders.__wrapped__()))"
     home = {"NUMBA_CACHE_DIR": "file", "HOME": str(programs.folder / "shared"), "XDG_CACHE_HOME": ""}
     assert programs.run(program, **home)[0] == "1\n1\n"
