@@ -44,7 +44,7 @@ def measure_peer(name: str, kind: str, count: int) -> tuple[float, str]:
             if name == "load":
                 seconds = contender.load_seconds()
             elif name == "update":
-                seconds = contender.update_seconds()
+                seconds = median(contender.update_seconds() for _ in range(WARM_UP_ROUNDS))
             else:
                 seconds = median(contender.time("call", 1, EVENTS) for _ in range(5)) / 1e6
             return seconds, digest([sorted(own) for own in contender.answers().matches])
