@@ -32,12 +32,14 @@ def cause_of(producer: Producer, error: KafkaError) -> KafkaError:
 
 def transaction_error(settings: Settings, name: str, error: KafkaError, seconds: float) -> TocsinError:
     """Return the error for a transaction with the id ``name`` that failed permanently after ``seconds``."""
-    if error.code() not in FENCED:
+    has_timed_out = seconds > settings.job.transaction_timeout_ms / 1000
+    # A broker that aborted the transaction at its restart reports an invalid state instead of an old epoch.
+    if error.code() not in FENCED and not (has_timed_out and error.code() == KafkaError.INVALID_TXN_STATE):
         if (missing := _denied(settings, name, error)) is not None:
             return missing
         remedy = TOO_LARGE if error.code() == KafkaError.MSG_SIZE_TOO_LARGE else ""
         return TocsinError(f"the Kafka transaction of {name} failed: {error.str()} ({error.name()}){remedy}")
-    if seconds > settings.job.transaction_timeout_ms / 1000:
+    if has_timed_out:
         return TocsinError(
             f"Kafka aborted the transaction of {name}: it took {seconds:.0f} s, longer than "
             f"job.transaction_timeout_ms; restart the job to replay the micro-batch, and raise the setting if this "
