@@ -122,12 +122,12 @@ def struct_udf(spark: SparkSession, function: ArrowFunction, result: str) -> Any
         def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array, pa.Array]]) -> Iterator[pa.Array]:
             return function(batches)
 
-        return sf.arrow_udf(tocsin_match, result)
-    return sf.pandas_udf(_through_pandas(function), result)  # type: ignore[call-overload]
+        return sf.arrow_udf(tocsin_match, result)  # type: ignore[attr-defined]
+    return sf.pandas_udf(_through_pandas(function), result)  # type: ignore[attr-defined]
 
 
 def _through_pandas(function: ArrowFunction) -> Callable[[Iterator[Any]], Iterator[Any]]:
-    from pandas import DataFrame, Series
+    from pandas import DataFrame, Series  # type: ignore[import-untyped]
 
     def tocsin_match(batches: Iterator[Any]) -> Iterator[Any]:
         columns = (tuple(map(pa.array, batch, ARGUMENT_TYPES)) for batch in batches)

@@ -3,6 +3,7 @@
 import io
 import ipaddress
 import math
+import re
 import struct
 import sys
 from collections import namedtuple
@@ -258,6 +259,8 @@ def test_a_spark_column_satisfies_the_filter_of_its_kind(spark):
         ("v.months = 24", "INTERVAL '2' YEAR"),
         ("v.days = 3 and v.milliseconds = 3661500", "make_interval(0, 0, 0, 3, 1, 1, 1.5)"),
     ]
+    if spark.version.startswith("3."):  # it has no type for calendar intervals, and rounds these decimals
+        cases = [case for case in cases if not re.search(r"make_interval|\d{16}.* AS decimal", case[1])]
     frame = spark.range(1).selectExpr(*(f"named_struct('v', {column}) AS c{n}" for n, (_, column) in enumerate(cases)))
     matcher = tocsin.Matcher()
     matcher.add_many({column: f"any c{n} where ({text})" for n, (text, column) in enumerate(cases)})
