@@ -15,7 +15,7 @@ from benchmarks.throughput.contenders import start_peer
 from benchmarks.throughput.workloads import Peer
 from benchmarks.workloads.saved_searches import Body
 
-WARM_UP_ROUNDS = 20
+WARM_UP_ROUNDS, UPDATE_ROUNDS = 20, 3
 
 
 class Translation(NamedTuple):
@@ -44,7 +44,7 @@ def measure_peer(name: str, kind: str, count: int) -> tuple[float, str]:
             if name == "load":
                 seconds = contender.load_seconds()
             elif name == "update":
-                seconds = median(contender.update_seconds() for _ in range(WARM_UP_ROUNDS))
+                seconds = median(contender.update_seconds() for _ in range(UPDATE_ROUNDS))  # the first warms up
             else:
                 seconds = median(contender.time("call", 1, EVENTS) for _ in range(5)) / 1e6
             return seconds, digest([sorted(own) for own in contender.answers().matches])
