@@ -219,7 +219,7 @@ def test_import_validates_each_line_and_names_the_first_invalid_one(index: Path)
     expected = [
         ("[1]", "line 2 is invalid: the line is not a JSON object"),
         ('{"filter": "a = 1"}', "line 2 is invalid: the line has no 'id' field"),
-        ('{"id": 7, "filter": "a = 1"}', "line 2 is invalid"),
+        ('{"id": 7.5, "filter": "a = 1"}', "line 2 is invalid"),
         ('{"id": "", "filter": "a = 1"}', "line 2 is invalid: the record's key"),
         ('{"id": "s", "filter": "a ="}', "line 2 is invalid"),
         ('{"id": "s", "filter": "a = 1", "prio": 2}', "line 2 is invalid"),
@@ -252,11 +252,11 @@ def test_a_tree_that_is_nested_deeply_is_imported_when_its_id_comes_first(index:
         ('{"expression":@}', "must start with a string 'id' field"),
         ('{"id":@}', "must start with a string 'id' field"),
         ('{"id":@,"filter":"a = 1"}', "must start with a string 'id' field"),
-        ("@", "the line is not a JSON object with a string 'id'"),
+        ("@", "the line is not a JSON object with a string or integer 'id'"),
         ('{"id":"s","expression":@}', "nested too deeply"),
         ('{"id" : "s", "labels":@}', "nested too deeply"),
-        ('{"id":"\\ud800","expression":@}', "the line is not a JSON object with a string 'id'"),
-        ('{"id":"s" "expression":@}', "the line is not a JSON object with a string 'id'"),
+        ('{"id":"\\ud800","expression":@}', "the line is not a JSON object with a string or integer 'id'"),
+        ('{"id":"s" "expression":@}', "the line is not a JSON object with a string or integer 'id'"),
     ],
 )
 def test_a_line_that_is_nested_too_deeply_is_rejected(index: Path, line: str, message: str, depth: int) -> None:

@@ -61,7 +61,7 @@ def test_job_demo_and_notification_table_print_ids_literally(
     with display.step(ID):
         pass
     assert capsys.readouterr().out.count(ID) == 2
-    row = _Match("now", ID, 1.0, 1, ID, ID, ID)
+    row = _Match("now", ID, 1.0, 1, ID, ID, ID, "")
     shown = console(plain_width=200)
     shown.print(_table([row], ID, shown))
     assert capsys.readouterr().out.count(ID) == 5
