@@ -25,7 +25,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from benchmarks.harness.job import BenchJob, loading_seconds
 from benchmarks.scale.workload import CHECKED_EVENTS, KeywordLoad
 from benchmarks.support import command
-from benchmarks.support.processes import children_of, command_of
+from benchmarks.support.processes import children_of, role_of
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.sampler import Watch
 from benchmarks.support.timing import processor
@@ -84,17 +84,10 @@ class Usage(Watch):
         megabytes = Counter[str]()
         for process in (self._driver, *children_of(self._driver)):
             with contextlib.suppress(psutil.Error):
-                role, times = self._role(process), process.cpu_times()
+                role, times = role_of(process, self._driver.pid), process.cpu_times()
                 self._seconds[role, process.pid] = times.user + times.system
                 megabytes.update(dict.fromkeys((role, "all"), process.memory_full_info().pss / 1e6))
         self.peak_megabytes = dict(Counter(self.peak_megabytes) | megabytes)
-
-    def _role(self, process: psutil.Process) -> str:
-        if process == self._driver:
-            return "driver"
-        if "java" in process.name():
-            return "JVM"
-        return "merges" if "compaction_process" in command_of(process) else "workers"
 
 
 def main(argv: Sequence[str] | None = None) -> None:

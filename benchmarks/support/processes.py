@@ -17,6 +17,15 @@ def command_of(process: psutil.Process) -> str:
         return ""
 
 
+def role_of(process: psutil.Process, driver_pid: int) -> str:
+    """Return whether a process of a job is its ``driver`` or ``JVM``, or runs its ``merges`` or ``workers``."""
+    if process.pid == driver_pid:
+        return "driver"
+    if "java" in process.name():
+        return "JVM"
+    return "merges" if "compaction_process" in command_of(process) else "workers"
+
+
 def living(is_ours: Callable[[psutil.Process], bool], words: str = "") -> list[psutil.Process]:
     """Return the running processes that satisfy ``is_ours`` and whose command line contains ``words``.
 

@@ -83,7 +83,8 @@ def match(
             f"events must be a Spark DataFrame, not {type(events).__module__}.{type(events).__name__}; convert it with "
             "spark.createDataFrame, or pass a pandas or Arrow table to tocsin.Matcher.match_many"
         )
-    require_dataframe_version(shims.session_version(events.sparkSession))
+    version = shims.session_version(events.sparkSession)
+    require_dataframe_version(version)
     for name in events.columns:
         if name.lower() in (MATCHES, ERROR):
             raise TocsinError(f"the events already have a column {name!r}, which the result needs; rename it")
@@ -102,6 +103,6 @@ def match(
     matcher = RowMatcher(source.for_session(events.sparkSession), limit, limits, analyser(), ranking)
     # A column function, unlike mapInArrow, keeps watermarks and leaves the other columns in the JVM. If it were
     # deterministic, the optimizer could copy it into a filter on its result and match every event twice.
-    function = shims.struct_udf(events.sparkSession, matcher.match_batches, SPARK_RESULT).asNondeterministic()
+    function = shims.struct_udf(version, matcher.match_batches, SPARK_RESULT).asNondeterministic()
     matched = events.select("*", function(*arguments).alias(_RESULT))
     return matched.select("*", f"{_RESULT}.*").drop(_RESULT)

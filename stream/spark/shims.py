@@ -110,14 +110,14 @@ def without_trailing_zeros(decimal: Column) -> Column:
     return decimal.cast("variant") if installed_version() >= (4, 0) else decimal
 
 
-def struct_udf(spark: SparkSession, function: ArrowFunction, result: str) -> Any:
+def struct_udf(version: Version, function: ArrowFunction, result: str) -> Any:
     """Return a user-defined function of columns with the `ARGUMENT_TYPES`, whose result is a struct.
 
     Before 4.1 the columns pass through pandas, which would round the longs if one were null.
     """
     from pyspark.sql import functions as sf
 
-    if session_version(spark) >= (4, 1):
+    if version >= (4, 1):
 
         def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array, pa.Array]]) -> Iterator[pa.Array]:
             return function(batches)

@@ -40,7 +40,7 @@ TOMBSTONE_SECONDS = 300
 """The state remembers each deleted id for the topic's tombstone retention, which is a week by default."""
 
 ROWS = 30
-PROCESSES = ("driver", "JVM", "workers", "merger")
+PROCESSES = ("driver", "JVM", "workers", "merges")
 FOLDERS = ("index", "checkpoint", "scratch")
 COLUMNS = (
     "minute",
@@ -90,7 +90,7 @@ class Samples:
         memory, descriptors = Counter[str](), 0
         for process in job.members():
             with contextlib.suppress(psutil.Error):
-                memory[_role(job, process)] += _memory(process)
+                memory[processes.role_of(process, job.process.pid)] += _memory(process)
                 descriptors += process.num_fds()
         sizes = [_file_sizes(folder) for folder in _folders(job)]
         counts = (
@@ -114,14 +114,6 @@ def logged(job: JobUnderTest, pattern: re.Pattern[str]) -> Counter[str]:
     logs = [job.process.log, *job.folder.glob("spark.log*")]
     lines = (line for log in logs for line in log.read_text(encoding="utf-8", errors="replace").splitlines())
     return Counter(re.sub(r"\d+", "N", found[0])[:200] for line in lines if (found := pattern.search(line)))
-
-
-def _role(job: JobUnderTest, process: psutil.Process) -> str:
-    if process.pid == job.process.pid:
-        return "driver"
-    if "java" in process.name():
-        return "JVM"
-    return "merger" if "compaction_process" in processes.command_of(process) else "workers"
 
 
 def _memory(process: psutil.Process) -> int:

@@ -29,7 +29,7 @@ class Flaw(NamedTuple):
 
 def note_flaw(document: dict[Any, Any], field: str, value: Any, reason: str) -> None:
     """Record a flaw, which `read_flaws` returns for the document's rules."""
-    text = ",".join(map(str, _as_list(value)))
+    text = ",".join(map(str, as_list(value)))
     document.setdefault(_FLAWS, {})[field] = Flaw(text, reason)
 
 
@@ -42,7 +42,7 @@ def set_flaws_aside(document: dict[Any, Any]) -> None:
             if field == "title" and value is not None:
                 document[field] = str(value)[:_TITLE_CHARACTERS]
             elif field == "tags":  # pipelines can select rules by their tags
-                document[field] = [tag for tag in _as_list(value) if not _find_flaw({field: [tag]})]
+                document[field] = [tag for tag in as_list(value) if not _find_flaw({field: [tag]})]
     document.pop("fields", None)  # pipelines fail on items that are not names
     source = document.get("logsource")
     if isinstance(source, dict) and not isinstance(source.get("definition") or "", str):
@@ -86,5 +86,6 @@ def _find_flaw(fields: dict[str, Any]) -> str | None:
     return f"{' '.join(str(errors[0]).split()):.200}" if errors else None
 
 
-def _as_list(value: Any) -> list[Any]:
+def as_list(value: Any) -> list[Any]:
+    """Return a list as it is, one value as a list, and nothing for None."""
     return value if isinstance(value, list) else [] if value is None else [value]

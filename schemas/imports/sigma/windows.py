@@ -22,6 +22,7 @@ from sigma.types import SigmaBool, SigmaString, SigmaType
 
 from tocsin.schemas.expression import FIELDS, Attribute, Derive, Exists, Expression, Or
 from tocsin.schemas.imports.parts import combine
+from tocsin.schemas.imports.sigma.descriptions import as_list
 from tocsin.schemas.imports.sigma.detections import equals_any
 from tocsin.schemas.imports.sigma.fields import Fields, absent_field_error
 from tocsin.schemas.imports.sigma.modifiers import iterate_items
@@ -78,7 +79,7 @@ class WindowsFields(Fields):
     def tie(self) -> list[Expression] | None:
         """Return the tests for the events of the rule's log source, or None if its channel is unknown."""
         channel = self._system("Channel")
-        channels = [*_as_list(windows_logsource_mapping.get(self._service)), *_MORE_CHANNELS.get(self._service, ())]
+        channels = [*as_list(windows_logsource_mapping.get(self._service)), *_MORE_CHANNELS.get(self._service, ())]
         if not channels:
             is_unknown = (self._service or self._category) and not self._tested("Channel")
             return None if is_unknown else [combine(Or, list(map(Exists, channel)))]
@@ -231,9 +232,5 @@ def _resolve_category(category: str) -> tuple[str, list[Any]]:
     """Return the service that logs a category and its event ids, or nothing if they are unknown."""
     if found := windows_generic_category_channel_mapping.get(category):
         return str(found["service"]), [found["EventID"]]
-    event_ids = _as_list(sysmon_generic_logsource_eventid_mapping.get(category))
+    event_ids = as_list(sysmon_generic_logsource_eventid_mapping.get(category))
     return "sysmon" if event_ids else "", event_ids
-
-
-def _as_list(found: Any) -> list[Any]:
-    return found if isinstance(found, list) else [] if found is None else [found]

@@ -114,7 +114,7 @@ def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool, job: Jo
     from tocsin.index.explain.explanation import explain as explained
     from tocsin.index.explain.place import place_in_job
     from tocsin.index.tools.live import require_subscription
-    from tocsin.schemas.records import Ranking
+    from tocsin.stream.workers.match_task import JobRanking
 
     try:
         subscription = require_subscription(snapshot, id_)
@@ -122,7 +122,7 @@ def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool, job: Jo
     except TocsinError as error:
         raise TocsinError(f"{error}{_nearest_id(snapshot, id_)}") from error
     note_unapplied_policy(subscription)
-    defaults = Ranking(job.group_by, None if job.group_limit == 1 else job.group_limit, seed)
+    defaults = JobRanking.of(job).with_seed(seed)
     place = place_in_job(snapshot, subscription, event, job.top, defaults)
     if any(place) and job.rotate_ties and seed is None and event.ranking.seed is None:
         print_warning(
