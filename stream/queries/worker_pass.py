@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,10 @@ if TYPE_CHECKING:
 
 FIRST_PAUSE_SECONDS = 0.5
 LONGEST_PAUSE_SECONDS = 10.0
+
+DEAD_WORKER_PASSES = os.cpu_count() or 1
+"""Spark hands out an idle worker that was killed until the system has reaped it, and each use costs a task attempt.
+A core has at most two idle workers, so this many failed passes use them all up."""
 
 Rows = list[pa.RecordBatch]
 
@@ -61,15 +66,19 @@ def run_passes(
     TocsinError
         A task failed permanently, for example on a damaged index file.
     """
-    pause = FIRST_PAUSE_SECONDS
+    pause, spare_passes = FIRST_PAUSE_SECONDS, DEAD_WORKER_PASSES
     while True:
         try:
             results: Rows = plan(frame).toArrow().to_batches()
         except Exception as error:  # Py4J's and PySpark's errors have no common base class
-            if not is_timestamp_overflow(str(error)):
+            if is_timestamp_overflow(str(error)):
+                say("a record's timestamp is not in milliseconds and overflows in Spark; rereading its micro-batch")
+                frame = again()
+            elif spare_passes and _is_dead_worker(str(error)):
+                say("Spark's Python workers have died; retrying a micro-batch with new ones")
+                spare_passes -= 1
+            else:
                 raise
-            say("a record's timestamp is not in milliseconds and overflows in Spark; rereading its micro-batch")
-            frame = again()
             continue
         yield results
         for failure in rows.values_of(results, Kind.FAILED):
@@ -80,6 +89,11 @@ def run_passes(
         say(f"retrying a micro-batch in {pause:g} s: {reasons[0].decode()}")
         progress.pause(pause)
         pause = min(2 * pause, LONGEST_PAUSE_SECONDS)
+
+
+def _is_dead_worker(message: str) -> bool:
+    """Return whether a task failed because its worker was gone before it had read its input."""
+    return "Python worker exited unexpectedly" in message and "Broken pipe" in message
 
 
 def pass_through_workers(

@@ -55,6 +55,14 @@ def test_postponed_batch_is_retried_with_backoff_and_its_output_discarded() -> N
     assert logged == [f"retrying a micro-batch in {s:g} s: the registry does not answer" for s in waits]
 
 
+def test_a_pass_that_only_met_dead_workers_is_repeated_a_few_times(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(worker_pass, "DEAD_WORKER_PASSES", 2)
+    dead = RuntimeError("Python worker exited unexpectedly (crashed).\nCaused by: java.io.IOException: Broken pipe")
+    assert run(Passes(dead, dead, [ANSWER]), []) == [b"value"]
+    with pytest.raises(RuntimeError, match="Broken pipe"):
+        run(Passes(dead, dead, dead, [ANSWER]), [])
+
+
 def test_stop_interrupts_the_retries() -> None:
     progress = IndexProgress(0, {})
     progress.stop()
