@@ -38,7 +38,8 @@ def measure_peer(name: str, kind: str, count: int) -> tuple[float, str]:
         Path(folder, "events").write_bytes(b"\n".join(inputs.events))
         for file, size in (("rules", count), ("updates", min(UPDATES, count))):
             Path(folder, file).write_text("\n".join(map(peer.write, inputs.draw(range(size)).values())))
-        with start_peer(peer.name, Path(folder)) as contender:
+        # With additional name state reuse, all accounts share event-ruler's states, and 500 patterns take minutes.
+        with start_peer(peer.name, Path(folder), "defaults") as contender:
             for _ in range(WARM_UP_ROUNDS):
                 contender.time("call", 1, EVENTS)
             if name == "load":

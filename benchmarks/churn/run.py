@@ -2,8 +2,7 @@
 
 Workload: the nine kinds of `benchmarks.workloads.saved_searches`, seed 1. Each measurement has a process of its own.
 The contenders take turns, their matches must agree, and the median of the rounds counts. event-ruler runs the nested
-patterns and Lucene Monitor the keywords. Their JVM is warmed up first. Individual numeric ranges are event-ruler's
-weak spot: at the full scale it needs minutes for them.
+patterns and Lucene Monitor the keywords. Their JVM is warmed up first.
 
 Command: ``python -m benchmarks.churn [load|update|slowest|event ...] [--kind TEXT] [--scale 1] [--rounds 3]
 [--no-peers]``

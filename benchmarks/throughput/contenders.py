@@ -120,11 +120,11 @@ def start_tocsin(
 
 
 @contextmanager
-def start_peer(name: Peer, folder: Path) -> Iterator[Contender]:
-    """Start another library. Maven or Cargo downloads it on the first run."""
+def start_peer(name: Peer, folder: Path, *options: str) -> Iterator[Contender]:
+    """Start another library, with options for its program. Maven or Cargo downloads it on the first run."""
     is_rust = name in ("quamina-rs", "RSigma")
     command = _rust_command(name) if is_rust else _java_command(name)
-    with _running(name, [*command, name, str(folder)], os.environ) as contender:
+    with _running(name, [*command, name, str(folder), *options], os.environ) as contender:
         # The JVM's warm-up would distort a short load.
         if not is_rust and (seconds := contender.load_seconds("first-load")) > SLOW_SECONDS:
             contender.first_load = seconds

@@ -26,10 +26,11 @@ import software.amazon.event.ruler.GenericMachine;
 
 /**
  * event-ruler or Lucene Monitor as a contender; benchmarks/throughput/contenders.py describes the protocol.
- * Arguments: the library's name and the workload's folder.
+ * Arguments: the library's name, the workload's folder, and optionally "defaults" to leave event-ruler untuned.
  */
 public class PeerContender {
     static final ObjectMapper JSON = new ObjectMapper();
+    static boolean reusesNameStates;
 
     interface Library {
         /** Returns the numbers of the matching rules of each JSON event. */
@@ -40,7 +41,7 @@ public class PeerContender {
 
     static class EventRuler implements Library {
         private final GenericMachine<Integer> machine =
-                GenericMachine.<Integer>builder().withAdditionalNameStateReuse(true).build();
+                GenericMachine.<Integer>builder().withAdditionalNameStateReuse(reusesNameStates).build();
 
         EventRuler(List<String> patterns) throws Exception {
             for (int number = 0; number < patterns.size(); number++) {
@@ -108,6 +109,7 @@ public class PeerContender {
     }
 
     public static void main(String[] arguments) throws Exception {
+        reusesNameStates = !List.of(arguments).contains("defaults");
         Path folder = Path.of(arguments[1]);
         List<String> rules = new ArrayList<>(Files.readAllLines(folder.resolve("rules")));
         List<byte[]> events = Files.readAllLines(folder.resolve("events")).stream()
