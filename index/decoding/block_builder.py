@@ -42,6 +42,8 @@ class BlockBuilder:
         The size limits of events.
     is_hidden
         Tells which fields of a scanned record to leave out even though they are in the projection.
+    ignores_ranking
+        Whether to drop the weights and ``top`` of scanned records. The reference decoder must drop those of the others.
 
     Attributes
     ----------
@@ -55,7 +57,9 @@ class BlockBuilder:
         projection: Projection,
         limits: Limits,
         is_hidden: Callable[[str], bool] | None = None,
+        ignores_ranking: bool = False,
     ) -> None:
+        self._ignores_ranking = ignores_ranking
         self._values, self._projection, self._limits, self._is_hidden = values, projection, limits, is_hidden
         self._scans: list[tuple[Scanner, Int64s, int]] = []
         self._buffers: list[ScanBuffers] = []
@@ -121,6 +125,8 @@ class BlockBuilder:
                 )
             else:
                 return replace(EventBlock.from_events(list(events), default_top), sources=sources)
+            if self._ignores_ranking:
+                entries.weight[: entries.size.item()], top[: len(rows)] = 1.0, 0
             return encode_block(
                 entries,
                 top,
@@ -182,7 +188,9 @@ class BlockBuilder:
     ) -> EventBlock:
         """Return the block of the events at ``chosen``, with all of their attributes."""
         rows = rows[chosen]
-        builder = BlockBuilder(self._values.take(rows), EVERYTHING, self._limits, self._is_hidden)
+        builder = BlockBuilder(
+            self._values.take(rows), EVERYTHING, self._limits, self._is_hidden, self._ignores_ranking
+        )
         for scanner, scanned, prefix_bytes in self._scans:
             builder.scan(scanner, np.flatnonzero(np.isin(rows, scanned)), prefix_bytes)
         for given, attributes in self._added:

@@ -47,6 +47,8 @@ class AvroEventDecoder:
         A schema registry client. If given, records start with the five-byte prefix and ``schema`` is not used.
     adds_types
         Whether events get the attributes of `tocsin.schemas.functions.record_types`.
+    ignores_ranking
+        Whether the weights and ``top`` of a ``tocsin.Event`` are dropped, even if they are invalid.
 
     Raises
     ------
@@ -55,8 +57,13 @@ class AvroEventDecoder:
     """
 
     def __init__(
-        self, schema: str | dict[str, Any] | None = None, registry: Registry | None = None, adds_types: bool = False
+        self,
+        schema: str | dict[str, Any] | None = None,
+        registry: Registry | None = None,
+        adds_types: bool = False,
+        ignores_ranking: bool = False,
     ) -> None:
+        self._ignores_ranking = ignores_ranking
         given = avro_schemas.bundled_schema("event.avsc") if schema is None else schema
         self._reader, self._adds_types = avro_schemas.reader_of(given, convert=True), adds_types
         self._registered = None if registry is None else RegistryReaders(registry, convert=True)
@@ -104,6 +111,7 @@ class AvroEventDecoder:
             )
         read_exactly = partial(_read_exactly, reader, body)
         if is_generic:
+            record = {"attributes": record.get("attributes")} if self._ignores_ranking else record
             return _generic_event(record, read_exactly, time, limits)
         attributes, document = (
             flatten_typed(record, name, has_branches, limits) if self._adds_types else flatten_event(record, limits)

@@ -30,7 +30,9 @@ _encode = msgspec.json.Encoder().encode
 _check_syntax = msgspec.json.Decoder(msgspec.Raw).decode
 
 
-def decode_event(value: bytes, time: int | None = None, limits: Limits = DEFAULT_LIMITS) -> Event:
+def decode_event(
+    value: bytes, time: int | None = None, limits: Limits = DEFAULT_LIMITS, ignores_ranking: bool = False
+) -> Event:
     """Decode and validate a JSON event.
 
     Parameters
@@ -41,6 +43,8 @@ def decode_event(value: bytes, time: int | None = None, limits: Limits = DEFAULT
         The record's timestamp, microseconds since 1970-01-01T00:00:00Z.
     limits
         The size limits to enforce.
+    ignores_ranking
+        Whether ``$weights`` and ``$top`` are dropped, even if they are invalid.
 
     Raises
     ------
@@ -62,6 +66,8 @@ def decode_event(value: bytes, time: int | None = None, limits: Limits = DEFAULT
     weights = members.pop(WEIGHTS, None)
     top = members.pop(TOP, None)
     attributes, source = flatten_event(members, limits)
+    if ignores_ranking:
+        weights = top = None
     resolved = {} if weights is None else _resolve_weights(weights, attributes)
     top, ranking = read_top(top, f"$.{TOP}")
     return Event(attributes, resolved, top, event_time(time), source, ranking)

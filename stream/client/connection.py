@@ -105,7 +105,7 @@ class Connection:
 
     def _own_topics(self) -> tuple[str, ...]:
         names = self.settings.topics
-        return *names.event_topics, names.subscriptions, *names.notification_topics, names.dead_letters
+        return *names.event_topics, names.subscriptions, *names.written_topics
 
     def _require_own(self, topic: str) -> None:
         if topic not in self._own_topics():

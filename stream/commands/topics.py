@@ -25,7 +25,7 @@ def topics(context: typer.Context, config: ConfigOption = None, overrides: SetOp
     ensure_topics(settings)
     check_output_topics(settings, print_message)
     names = settings.topics
-    for name in (*names.event_topics, names.subscriptions, *names.notification_topics, names.dead_letters):
+    for name in (*names.event_topics, names.subscriptions, *names.written_topics):
         typer.echo(name)
         if name not in existing:
             print_message(f"created {name}")

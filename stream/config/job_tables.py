@@ -106,10 +106,11 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         bool, Meta(description="Whether equal scores are ordered by a hash of the id and the event's position.")
     ] = False
     emit: Annotated[
-        Literal["match", "event"],
+        Literal["match", "event", "forward"],
         Meta(
             description="match: one notification per match, keyed by subscription id. event: one notification per "
-            "event, listing its matches by descending score."
+            "event, listing its matches by descending score. forward: the event's record, unchanged, once to each "
+            "topic that has a match."
         ),
     ] = "match"
     include_event: Annotated[
@@ -225,6 +226,16 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
             "subscription's filter nor its until."
         ),
     ] = False
+
+    @property
+    def forwards(self) -> bool:
+        """Whether matches deliver the event's record instead of a notification."""
+        return self.emit == "forward"
+
+    @property
+    def alert_emit(self) -> Literal["match", "event"]:
+        """The form of alerts, which are notifications even when forwarding."""
+        return "event" if self.emit == "event" else "match"
 
 
 class Matching(msgspec.Struct, frozen=True, kw_only=True):

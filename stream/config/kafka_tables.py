@@ -9,14 +9,17 @@ import msgspec
 from msgspec import Meta
 
 from tocsin.stream.common.offsets import SourceTopics
+from tocsin.stream.config.permitted_topics import KAFKA_TOPICS, PermittedTopics
 from tocsin.stream.config.setting_types import (
     INT32_MAX,
     Format,
+    HeaderName,
     Partitioner,
     Seconds,
     Text,
     TopicName,
     TopicNames,
+    TopicPatterns,
 )
 
 
@@ -72,19 +75,50 @@ class Topics(msgspec.Struct, frozen=True, kw_only=True):
         ),
     ] = None
     outputs: Annotated[
-        TopicNames | None,
-        Meta(description="Further topics that a subscription may name for its notifications."),
+        TopicPatterns | None,
+        Meta(
+            description="Further topics that a subscription may name for its notifications. A name that ends in * is "
+            "a prefix, whose topics the job does not create."
+        ),
     ] = None
     alerts: Annotated[
         TopicName | None,
         Meta(description="Topic for the matches and the state of alert policies. Unset: SUBSCRIPTIONS.alerts-NAME."),
     ] = None
+    unmatched: Annotated[
+        TopicName | None,
+        Meta(description="Topic that receives, unchanged, each valid event that matched nothing. Unset: none."),
+    ] = None
+    alert_notifications: Annotated[
+        TopicName | None,
+        Meta(description="Topic for alerts if job.emit is forward. Unset: such a job rejects alert policies."),
+    ] = None
 
     @property
     def notification_topics(self) -> tuple[str, ...]:
-        """`notifications`, followed by the other names in `outputs`."""
-        named = map(str.strip, self.outputs.split(",")) if self.outputs else ()
-        return tuple(dict.fromkeys((self.notifications, *named)))
+        """`notifications`, followed by the other names in `outputs`, and by `alert_notifications`."""
+        named = [name for name in self._listed_outputs if not name.endswith("*")]
+        return tuple(dict.fromkeys(filter(None, (self.notifications, *named, self.alert_notifications))))
+
+    @property
+    def output_prefixes(self) -> tuple[str, ...]:
+        """The prefixes in `outputs`, without their ``*``."""
+        return tuple(name[:-1] for name in self._listed_outputs if name.endswith("*"))
+
+    @property
+    def written_topics(self) -> tuple[str, ...]:
+        """The topics that the job creates for its consumers: the `notification_topics`, unmatched and dead letters."""
+        return *self.notification_topics, *filter(None, [self.unmatched]), self.dead_letters
+
+    @property
+    def _listed_outputs(self) -> list[str]:
+        return [name.strip() for name in self.outputs.split(",")] if self.outputs else []
+
+    def permitted(self, job: str) -> PermittedTopics:
+        """Return the topics that a job's subscriptions may name."""
+        own = *self.event_topics, self.subscriptions, *self.written_topics, self.state_topic(job), self.alert_topic(job)
+        of_other_jobs = self._internal_topic("state", ""), self._internal_topic("alerts", "")
+        return PermittedTopics(self.notification_topics, self.output_prefixes, (*own, *KAFKA_TOPICS), of_other_jobs)
 
     @property
     def event_topics(self) -> tuple[str, ...]:
@@ -107,10 +141,10 @@ class Events(msgspec.Struct, frozen=True, kw_only=True):
     """The encoding of events, and where to start reading them."""
 
     format: Annotated[
-        Literal["json", "avro", "avro_registry", "protobuf_registry"],
+        Literal["json", "avro", "avro_registry", "protobuf_registry", "bytes"],
         Meta(
             description="Encoding of events. The *_registry formats have a schema registry's id in a prefix or a "
-            "header."
+            "header. bytes leaves the body undecoded, for matching by key, headers and topic."
         ),
     ] = "json"
     schema_file: Annotated[
@@ -124,6 +158,10 @@ class Events(msgspec.Struct, frozen=True, kw_only=True):
             "2026-05-01T08:00:00Z, or a date for midnight UTC."
         ),
     ] = "earliest"
+    ignore_ranking: Annotated[
+        bool | None,
+        Meta(description="Whether an event's own $top and $weights are ignored. Unset: only if job.emit is forward."),
+    ] = None
 
 
 class Subscriptions(msgspec.Struct, frozen=True, kw_only=True):
@@ -173,3 +211,10 @@ class Notifications(msgspec.Struct, frozen=True, kw_only=True):
             "traceparent,tracestate. A name that ends in * is a prefix."
         ),
     ] = ""
+    ids_header: Annotated[
+        HeaderName | None,
+        Meta(
+            description="A header to add to forwarded records, with the ids that matched for their topic as a JSON "
+            "array. Unset: none."
+        ),
+    ] = None

@@ -59,6 +59,15 @@ TopicNames = Annotated[
         'one or more names of at most 249 letters, digits, dots, dashes and underscores, not "." or ".."',
     ),
 ]
+TopicPatterns = Annotated[
+    str,
+    _pattern(
+        r"(?:(?:[a-zA-Z0-9._-]{1,248}\*|(?!\.{1,2}(?![a-zA-Z0-9._-]))[a-zA-Z0-9._-]{1,249})(?: *, *(?!\Z)|\Z))+",
+        'one or more names of at most 249 letters, digits, dots, dashes and underscores, not "." or "..", or '
+        "beginnings of names followed by *",
+    ),
+]
+HeaderName = Annotated[str, _pattern(r"[!-~]{1,249}", "a name of printable ASCII characters without spaces")]
 Master = Annotated[
     str,
     _pattern(

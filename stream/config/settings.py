@@ -70,6 +70,7 @@ def load_settings(
         sources[value.name] = value.source
     settings = _build(chosen)
     _check_consistency(settings, sources)
+    _check_routing(settings)
     _check_paths(settings, sources)
     return settings
 
@@ -194,7 +195,8 @@ def _build(chosen: Mapping[str, Any]) -> Settings:
 
 def _check_consistency(settings: Settings, sources: Mapping[str, str]) -> None:
     names = (*settings.topics.event_topics, *msgspec.structs.astuple(settings.topics)[1:4])
-    names += settings.topics.notification_topics[1:]
+    listed = msgspec.structs.replace(settings.topics, alert_notifications=None).notification_topics[1:]
+    names += (*listed, *filter(None, (settings.topics.unmatched, settings.topics.alert_notifications)))
     if len(set(names)) < len(names):
         raise TocsinError(f"the topics in [topics] must have different names, but they are {', '.join(names)}")
     if (start := settings.events.start) not in ("earliest", "latest") and parse_instant(start) is None:
@@ -223,6 +225,21 @@ def _check_consistency(settings: Settings, sources: Mapping[str, str]) -> None:
         if name in settings.kafka.client:
             remedy = "use kafka.bootstrap_servers" if name == "bootstrap.servers" else "remove it"
             raise TocsinError(f"kafka.client cannot set {name}, which Tocsin sets itself; {remedy}")
+
+
+def _check_routing(settings: Settings) -> None:
+    only_forwarding = {
+        "topics.alert_notifications": settings.topics.alert_notifications,
+        "notifications.ids_header": settings.notifications.ids_header,
+    }
+    for name, value in only_forwarding.items():
+        if value is not None and not settings.job.forwards:
+            raise TocsinError(f'{name} requires job.emit = "forward"; change job.emit, or remove the setting')
+    if settings.events.format == "bytes" and settings.job.include_event:
+        raise TocsinError(
+            'job.include_event cannot put a body into a notification with events.format = "bytes"; turn it off, and '
+            'deliver the records with job.emit = "forward"'
+        )
 
 
 def _check_registry(format_: str, registry: Mapping[str, str], sources: Mapping[str, str]) -> None:

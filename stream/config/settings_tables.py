@@ -11,6 +11,7 @@ from msgspec import Meta
 from tocsin.schemas.limits import Limits
 from tocsin.stream.config.job_tables import Job, Matching, Metrics
 from tocsin.stream.config.kafka_tables import Events, Kafka, Notifications, Subscriptions, Topics
+from tocsin.stream.config.permitted_topics import PermittedTopics
 from tocsin.stream.config.setting_types import (
     INT32_MAX,
     MAX_COUNT,
@@ -81,6 +82,16 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
         dict[str, str],
         Meta(description="Any Spark setting, for example spark.driver.memory. These override Tocsin's Spark defaults."),
     ] = {}
+
+    @property
+    def permitted_topics(self) -> PermittedTopics:
+        """The topics that a subscription may name."""
+        return self.topics.permitted(self.job.name)
+
+    @property
+    def ignores_ranking(self) -> bool:
+        """``events.ignore_ranking``, or its default."""
+        return self.job.forwards if self.events.ignore_ranking is None else self.events.ignore_ranking
 
 
 class SettingDefinition(msgspec.Struct, frozen=True):

@@ -55,7 +55,7 @@ def required_acls(settings: Settings) -> dict[str, str]:
     """Return the ACL operation that the job needs on each topic. Read and Write both imply Describe."""
     topics = settings.topics
     read = dict.fromkeys((*topics.event_topics, topics.subscriptions), "Read")
-    return read | dict.fromkeys((*topics.notification_topics, topics.dead_letters), "Write")
+    return read | dict.fromkeys(topics.written_topics, "Write")
 
 
 def _find_coordinator(settings: Settings, group: str) -> None:

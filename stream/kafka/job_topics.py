@@ -47,7 +47,7 @@ class JobTopics:
         topics = settings.topics
         subscriptions = fetch_identity(ends, topics.subscriptions)
         events, *more = (fetch_identity(ends, topic) for topic in topics.event_topics)
-        written = tuple(fetch_identity(ends, topic) for topic in (*topics.notification_topics, topics.dead_letters))
+        written = tuple(fetch_identity(ends, topic) for topic in topics.written_topics)
         return cls(subscriptions, events, written, more_events=tuple(more))
 
     def check(self, ends: clients.BrokerMetadata) -> None:

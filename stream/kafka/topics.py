@@ -42,8 +42,7 @@ def ensure_topics(settings: Settings) -> None:
     wanted = {
         **{name: {} for name in topics.event_topics},
         topics.subscriptions: COMPACTED,
-        **{name: {} for name in topics.notification_topics},
-        topics.dead_letters: {},
+        **{name: {} for name in topics.written_topics},
     }
     _ensure(settings, wanted, topics.partitions)
 

@@ -102,7 +102,7 @@ def test_other_tocsin_variables_are_not_settings() -> None:
         (["job.heartbeat_seconds=inf"], {}, "at most 1,000,000,000"),
         (["job.metrics_interval_seconds=nan"], {}, "job.metrics_interval_seconds cannot be 'nan' (--set"),
         (["job.metrics_interval_seconds=inf"], {}, "job.metrics_interval_seconds cannot be 'inf' (--set"),
-        (["job.emit=both"], {}, 'expected "match" or "event".'),
+        (["job.emit=both"], {}, 'expected "match" or "event" or "forward".'),
         (["job.include_event=perhaps"], {}, 'expected true or false or "record".'),
         (["job.name="], {}, "job.name cannot be '' (--set job.name): expected text, not empty."),
         (
