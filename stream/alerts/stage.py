@@ -117,7 +117,7 @@ class AlertStage:
         self.stopping = threading.Event()
         self._context, self._output, self._position = context, output, position
         job, topic = context.settings.job, context.settings.topics.event_topics[0]
-        self._encoder = AlertEncoder(context.encoding, job.emit, topic, job.alert_hide_unmatched)
+        self._encoder = AlertEncoder(context.encoding, job.alert_emit, topic, job.alert_hide_unmatched)
         self._recorder = AlertRecorder(context.folder, context.say)
         self._log_bytes = self._snapshot_bytes = 0
         self._warned: set[str] = set()

@@ -21,7 +21,7 @@ from tocsin.schemas.records import Event, Subscription
 if TYPE_CHECKING:
     from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 
-Format = Literal["json", "avro", "avro_registry", "protobuf_registry"]
+Format = Literal["json", "avro", "avro_registry", "protobuf_registry", "bytes"]
 RegistryFailure = Literal["wait", "dead-letter"]
 
 Parameters = ParamSpec("Parameters")
@@ -46,6 +46,8 @@ class Decoding(msgspec.Struct, frozen=True):
         `ValidationError`.
     topic
         The topic of the values, if their schemas are in a registry.
+    ignores_ranking
+        Whether events lose their own weights, top-k limit and ranking.
     """
 
     format: Format = "json"
@@ -54,6 +56,7 @@ class Decoding(msgspec.Struct, frozen=True):
     limits: Limits = Limits()
     registry_failure: RegistryFailure = "wait"
     topic: str | None = None
+    ignores_ranking: bool = False
 
     def of_topic(self, topic: str) -> Decoding:
         """Return the parameters for one topic. Only the formats of a registry need a decoder for each topic."""
@@ -100,10 +103,13 @@ def read_schema(file: Path | None) -> str | None:
 @cache
 def event_decoder(decoding: Decoding) -> EventDecoder:
     """Return a decoder that raises `ValidationError` or `RegistryUnavailable`."""
+    if decoding.format == "bytes":
+        return lambda _, time: Event({}, time=time, source={})
     if decoding.format == "json":
         from tocsin.schemas.codecs.json_event import decode_event
 
-        return _with_policies(decoding, 0, lambda value, time: decode_event(value, time, decoding.limits))
+        options = decoding.limits, decoding.ignores_ranking
+        return _with_policies(decoding, 0, lambda value, time: decode_event(value, time, *options))
     decode = _binary_decoder(decoding)
     return _with_policies(decoding, 0, lambda value, time, header=None: decode(value, time, decoding.limits, header))
 
@@ -113,7 +119,7 @@ def avro_event_decoder(decoding: Decoding) -> AvroEventDecoder:
     """Return the decoder behind `event_decoder` for an Avro format. It holds the schemas fetched so far."""
     from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 
-    return AvroEventDecoder(decoding.schema, _registry(decoding), adds_types=True)
+    return AvroEventDecoder(decoding.schema, _registry(decoding), True, decoding.ignores_ranking)
 
 
 def _binary_decoder(decoding: Decoding) -> Callable[[bytes, int | None, Limits, bytes | None], Event]:

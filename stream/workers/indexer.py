@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, pairwise
 from typing import Any, cast
 
@@ -34,6 +34,7 @@ from tocsin.stream.workers.changes import Changes, Position
 from tocsin.stream.workers.decoding import Decoding, subscription_decoder
 from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, write_entry
 from tocsin.stream.workers.record_headers import BatchHeaders
+from tocsin.stream.workers.routing_rules import RoutingRules
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.task_progress import TaskProgress
 
@@ -56,9 +57,10 @@ class IndexTask(msgspec.Struct, frozen=True):
     placing: PartitionCheck = PartitionCheck()
     shards: int = 1
     committed: Offsets = {}
-    output_topics: tuple[str, ...] = ()
+    output_topics: Collection[str] = ()
     alerts_unavailable: str = ""
     start: Offsets = {}
+    routing: RoutingRules = RoutingRules()
 
 
 class IndexedPartition(msgspec.Struct, frozen=True):
@@ -257,6 +259,7 @@ def _read_batch(
             task.placing.check(key, partition)
             subscription = None if value is None else check_engine(engine, decode(id_, value))
             check_topic_permitted(subscription, task.output_topics)
+            task.routing.check(subscription)
             if task.alerts_unavailable and subscription is not None and subscription.alert is not None:
                 raise ValidationError("alert.unavailable", task.alerts_unavailable, "$.alert")
         except ValidationError as error:
