@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 import sys
+import threading
 import time
 from collections.abc import Callable
 from statistics import median
@@ -98,7 +99,7 @@ def time_slowest_step(workload: Workload) -> float:
         step, started = workload.draw(range(first, first + REPLACED_AT_ONCE)), time.perf_counter()
         workload.load(step, first)
         seconds.append(time.perf_counter() - started)
-    while psutil.Process().children():
+    while psutil.Process().children() or threading.active_count() > 1:  # earlier releases merge in child processes
         time.sleep(0.05)
         started = time.perf_counter()
         workload.matcher.match(workload.events[0])

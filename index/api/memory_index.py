@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, MutableSequence, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from tocsin.index.api.background_merge import BackgroundMerge
 from tocsin.index.api.listing import Selection, has_label, list_subscriptions
 from tocsin.index.api.memory_segments import build_segments, decode_live, delete_ids, open_segments
 from tocsin.index.api.merge_scheduler import MergeScheduler
@@ -30,6 +31,9 @@ class Rejection(NamedTuple):
 
     versions: list[Subscription]
     error: ValidationError
+
+
+Failures = MutableSequence[Rejection | str]
 
 
 class MemoryIndex:
@@ -164,11 +168,18 @@ class MemoryIndex:
             return self._put_tail_into_effect()
         return self._with_tail
 
+    @property
+    def running_merges(self) -> list[BackgroundMerge]:
+        """The merges whose results a later snapshot will have."""
+        return list(self._merges.running)
+
     def await_merges(self) -> None:
-        """Index the tail, and wait until no merge is running or due."""
+        """Index the tail, rewrite the segments of earlier word rules, and wait until no merge is running or due."""
         self.snapshot()
+        if any(live.segment.info.outdated for live in self._snapshot.segments):
+            self.settled, self._snapshot = None, self._successor((), [], self.failures)
         while self._merges.running:
-            self._merges.running[0].wait()
+            self._merges.running[0].finish()
             self.snapshot()
 
     def _open_segments(self) -> None:
@@ -193,7 +204,7 @@ class MemoryIndex:
         self.failures += failures
         return with_tail
 
-    def _successor(self, changed: Iterable[str], added: list[LiveSegment], failures: list[Rejection | str]) -> Snapshot:
+    def _successor(self, changed: Iterable[str], added: list[LiveSegment], failures: Failures) -> Snapshot:
         """Return the next version: without the changed ids in older segments, with new ones, and after merges."""
         ids = ByteRows.of([id_.encode() for id_ in changed])
         segments = [*(delete_ids(live, ids) for live in self._snapshot.segments), *added]

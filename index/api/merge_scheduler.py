@@ -1,27 +1,26 @@
-"""Runs the merges of an index in memory: small ones at once, and the others in child processes."""
+"""Runs the merges of an index in memory: small ones at once, and the others on background threads."""
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Sequence
 from dataclasses import replace
 
 import numpy as np
 
+from tocsin.index.api.background_merge import BackgroundMerge
 from tocsin.index.api.memory_segments import delete_ids, merge_segments, open_segments
-from tocsin.index.api.merge_process import MergeProcess
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine
 from tocsin.index.indexing import merge_policy
 from tocsin.index.indexing.compaction import LARGE_MERGE, MERGES_AT_ONCE, stats_of
 from tocsin.index.search.reader import LiveSegment
-from tocsin.index.segments.building import Warn
+from tocsin.index.segments.building import Warn, log_warning
 
 SMALL_MERGE = 500
-"""A merge of at most this many subscriptions runs in the calling thread. Starting a process would cost far more."""
+"""A merge of at most this many subscriptions runs in the calling thread. It takes about as long as a small build."""
 
 LEVEL_ZERO = merge_policy.LEVEL_ZERO // merge_policy.FACTOR
-"""One level more than in the job, so that merges of tails are small, and the others are worth a process."""
+"""One level more than in the job, so that merges of tails are small."""
 
 MAX_SEGMENTS = 200
 """With more segments, changes have outrun the merges, and the next change waits for one."""
@@ -30,23 +29,22 @@ Segments = dict[str, LiveSegment]
 
 
 class MergeScheduler:
-    """Applies the job's merge policy. It has no thread: its owner calls `advance`, and never from two threads at once.
+    """Applies the job's merge policy. Its owner calls `advance`, and never from two threads at once.
 
     Attributes
     ----------
     running
-        The merges in child processes, oldest first.
+        The background merges, oldest first.
     """
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._can_spawn = True
-        self.running: list[MergeProcess] = []
+        self._failed: set[frozenset[str]] = set()  # the inputs of merges that are not tried again
+        self.running: list[BackgroundMerge] = []
 
     def has_finished(self) -> bool:
-        """Return whether `advance` has the result of a merge to apply. A forked copy forgets the running merges."""
-        self.running = [merge for merge in self.running if not merge.is_inherited]
-        return any(merge.is_done() for merge in self.running)
+        """Return whether `advance` has the result of a merge to apply."""
+        return any(merge.poll() for merge in self.running)
 
     def advance(self, segments: Sequence[LiveSegment], warn: Warn) -> list[LiveSegment]:
         """Return the segments after the finished merges and the small ones, and start the others that are due.
@@ -54,25 +52,27 @@ class MergeScheduler:
         The caller may discard the result, as after an interrupt. The merges are then planned again.
         """
         by_name = {live.segment.info.name: live for live in segments}
-        if not self.has_finished() and self.running and len(by_name) > MAX_SEGMENTS:
-            self.running[0].wait()
-        for merge in [merge for merge in self.running if merge.is_done()]:
+        if len(by_name) > MAX_SEGMENTS and self.running and not self.has_finished():
+            self.running[0].finish()
+        for merge in [merge for merge in self.running if merge.poll()]:
             self.running.remove(merge)
             if by_name.keys() >= merge.inputs.keys():
                 self._apply(merge, by_name, warn)
+        self._failed = {inputs for inputs in self._failed if by_name.keys() >= inputs}
         while self._run_due_merges(by_name, warn):
             pass
         return list(by_name.values())
 
-    def _apply(self, merge: MergeProcess, segments: Segments, warn: Warn) -> None:
+    def _apply(self, merge: BackgroundMerge, segments: Segments, warn: Warn) -> None:
         """Replace the inputs of a finished merge with its result, and carry over the deletions since its start."""
-        if (result := merge.result()) is None:
-            self._stop_spawning("the merging process has failed")
+        if merge.merged is None:
+            self._failed.add(frozenset(merge.inputs))
+            log_warning(f"tocsin: a merge has failed ({merge.failure}); the matches are the same, but may take longer")
             return
-        merged, warnings = result
         deleted = ByteRows.concatenate([_deleted_since(old, segments.pop(name)) for name, old in merge.inputs.items()])
-        segments |= {live.segment.info.name: delete_ids(live, deleted) for live in open_segments(self._engine, merged)}
-        for warning in warnings:
+        merged = open_segments(self._engine, merge.merged)
+        segments |= {live.segment.info.name: delete_ids(live, deleted) for live in merged}
+        for warning in merge.warnings:
             warn(warning)
 
     def _run_due_merges(self, segments: Segments, warn: Warn) -> bool:
@@ -82,7 +82,8 @@ class MergeScheduler:
         has_changed = False
         for plan in merge_policy.plan([replace(stat, shard=0) if stat.shard else stat for stat in idle], LEVEL_ZERO):
             inputs = [segments[name] for name in plan.inputs]
-            if _count_live(inputs) > SMALL_MERGE and self._defer(inputs):
+            if _count_live(inputs) > SMALL_MERGE:
+                self._start(inputs)
                 continue
             merged = merge_segments(self._engine, [(live.segment, live.dead) for live in inputs], warn)
             for name in plan.inputs:
@@ -91,20 +92,13 @@ class MergeScheduler:
             has_changed = True
         return has_changed
 
-    def _defer(self, inputs: list[LiveSegment]) -> bool:
-        """Start a merge in a child, or leave it until one has ended. Return False if there can be no child."""
+    def _start(self, inputs: list[LiveSegment]) -> None:
+        """Start a merge, unless it has failed before or must wait until another has ended."""
         sizes = [_count_live(inputs), *(_count_live(list(merge.inputs.values())) for merge in self.running)]
-        if self._can_spawn and len(sizes) <= MERGES_AT_ONCE and sum(size > LARGE_MERGE for size in sizes) <= 1:
-            try:
-                self.running.append(MergeProcess(self._engine, inputs))
-            except OSError as error:
-                self._stop_spawning(str(error))
-        return self._can_spawn
-
-    def _stop_spawning(self, cause: str) -> None:
-        if self._can_spawn:
-            logging.getLogger("tocsin").warning("tocsin: cannot merge in the background, so calls will wait: %s", cause)
-        self._can_spawn = False
+        has_room = len(sizes) <= MERGES_AT_ONCE and sum(size > LARGE_MERGE for size in sizes) <= 1
+        if has_room and frozenset(live.segment.info.name for live in inputs) not in self._failed:
+            self.running.append(BackgroundMerge(self._engine, inputs))
+            self.running[-1].poll()
 
 
 def _count_live(segments: Sequence[LiveSegment]) -> int:

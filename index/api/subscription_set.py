@@ -52,6 +52,8 @@ class SubscriptionSet:
     def save(self, directory: AnyPath) -> None:
         """Write the subscriptions and the alert state to an index directory, atomically replacing an earlier save.
 
+        It first finishes the merges that are due, so that the saved index has few segments and few deleted entries.
+
         Raises
         ------
         TocsinError
@@ -59,6 +61,13 @@ class SubscriptionSet:
         """
         await_kernels(self._index.engine.name)
         with delay_fork(), self._lock:
+            self._snapshot()
+            merges = self._index.running_merges
+        for merge in merges:
+            merge.join()  # without the lock, so that other calls go on
+        with delay_fork(), self._lock:
+            self._check_analyser()
+            self._index.await_merges()
             self._alerts.follow(snapshot := self._snapshot())
             save_index(snapshot, self._index.engine, directory, self._alerts.state)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Sequence
 from time import thread_time
+from typing import NamedTuple
 
 from tocsin.index.contract.arrays import Int64s, UInt32s
 from tocsin.index.contract.engine import Engine
@@ -21,8 +22,9 @@ from tocsin.index.segments.deletions import NO_DELETIONS
 from tocsin.index.segments.manifest import SegmentEntry
 from tocsin.index.segments.segment import Segment, split_by_policy
 from tocsin.schemas.codecs.wire_expression import encode_expression
-from tocsin.schemas.expression import Compare
-from tocsin.schemas.predicates import iterate_leaves
+from tocsin.schemas.expression import Compare, Keywords, Leaf, Near
+from tocsin.schemas.functions.stems import STEM
+from tocsin.schemas.predicates import chains_of, inputs_of, iterate_leaves
 from tocsin.schemas.records import Subscription
 
 BUILD_SECONDS = 0.02
@@ -34,8 +36,21 @@ MAX_SUBSCRIPTIONS = 100
 _SECONDS_PER_EVALUATION, _SECONDS_PER_BYTE = 15e-6, 50e-9
 """The assumed time to evaluate one subscription for one event. It only predicts the next call; past calls are timed."""
 
+_SECONDS_PER_SPLIT_BYTE = 1e-6
+"""The same for each predicate that divides a text into words, which the oracle does anew for each."""
+
 _USUAL_BYTES = 200
 """An expression with a longer JSON text counts as several subscriptions."""
+
+
+class _Cost(NamedTuple):
+    """The assumed seconds of a direct evaluation, for each event and for each byte of the events."""
+
+    per_event: float
+    per_byte: float
+
+
+_DECODING, _UNLIMITED = _Cost(_SECONDS_PER_EVALUATION, _SECONDS_PER_BYTE), _Cost(math.inf, math.inf)
 
 
 class DirectEvaluation:
@@ -43,23 +58,23 @@ class DirectEvaluation:
 
     def __init__(self) -> None:
         self.seconds = 0.0
-        self._size = 0.0  # in usual subscriptions
-        self._sizes: dict[int, tuple[Subscription, float]] = {}  # by identity
+        self._total: _Cost | None = None  # None if the tail has only removals
+        self._costs: dict[int, tuple[Subscription, _Cost]] = {}  # by identity
 
     def measure(self, subscriptions: Collection[Subscription]) -> None:
         """Take note of the tail's subscriptions after a change."""
         if len(subscriptions) > MAX_SUBSCRIPTIONS:
-            self._size = math.inf
-        else:
-            self._sizes = {id(one): self._sizes.get(id(one)) or (one, _size_of(one)) for one in subscriptions}
-            self._size = sum(size for _, size in self._sizes.values())
+            self._total = _UNLIMITED
+            return
+        self._costs = {id(one): self._costs.get(id(one)) or (one, _cost_of(one)) for one in subscriptions}
+        costs = [cost for _, cost in self._costs.values()]
+        self._total = _Cost(*map(sum, zip(_DECODING, *costs, strict=True))) if costs else None
 
     def is_cheaper(self, texts: Sequence[bytes]) -> bool:
         """Return whether the measured tail should be evaluated directly for these events too."""
-        if self._size in (0, math.inf):
-            return self._size == 0
-        per_subscription = len(texts) * _SECONDS_PER_EVALUATION + sum(map(len, texts)) * _SECONDS_PER_BYTE
-        expected = (self._size + 1) * per_subscription  # decoding the events counts as one more
+        if self._total is None or self._total == _UNLIMITED:
+            return self._total is None
+        expected = len(texts) * self._total.per_event + sum(map(len, texts)) * self._total.per_byte
         return self.seconds + expected < BUILD_SECONDS
 
     def segments(self, engine: Engine, subscriptions: Collection[Subscription]) -> list[LiveSegment]:
@@ -71,12 +86,19 @@ class DirectEvaluation:
         return segments
 
 
-def _size_of(subscription: Subscription) -> float:
-    """Return the cost of a subscription relative to a usual one. A comparison of fields tries all pairs of values."""
+def _cost_of(subscription: Subscription) -> _Cost:
+    """Estimate the cost of a subscription. A comparison of fields tries all pairs of values, so it has no bound."""
     expression = scoped_expression(subscription)
-    if Compare in map(type, iterate_leaves(expression)):
-        return math.inf
-    return max(1.0, len(encode_expression(expression)) / _USUAL_BYTES)
+    leaves = list(iterate_leaves(expression))
+    if Compare in map(type, leaves):
+        return _UNLIMITED
+    size, splits = max(1.0, len(encode_expression(expression)) / _USUAL_BYTES), sum(map(_splits_words, leaves))
+    return _Cost(size * _SECONDS_PER_EVALUATION, size * (_SECONDS_PER_BYTE + splits * _SECONDS_PER_SPLIT_BYTE))
+
+
+def _splits_words(leaf: Leaf) -> bool:
+    chains = (functions for attribute in inputs_of(leaf).values() for _, functions in chains_of(attribute))
+    return type(leaf) in (Keywords, Near) or any(one.function in ("words", STEM) for chain in chains for one in chain)
 
 
 class _TimedMatcher(DirectMatcher):

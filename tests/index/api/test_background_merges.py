@@ -1,18 +1,18 @@
-"""A `Matcher` merges in a child process, which holds up no call and does not outlive it."""
+"""A `Matcher` merges on a thread, which holds up no match and no exit. A save and a fork wait for it."""
 
 import os
-import pickle
-import signal
 import subprocess
 import sys
 import threading
 
-import psutil
 import pytest
 
+from tests.support.waiting import wait_for
 from tocsin import Matcher
-from tocsin.index.api import merge_process, merge_scheduler, tail
+from tocsin.index.api import background_merge, merge_scheduler, tail
+from tocsin.index.api.memory_segments import merge_segments
 from tocsin.index.indexing.merge_policy import FACTOR
+from tocsin.index.segments.manifest import latest
 
 IDS = [f"s{number}" for number in range(FACTOR)]
 
@@ -21,6 +21,15 @@ IDS = [f"s{number}" for number in range(FACTOR)]
 def every_merge_is_large(monkeypatch):
     monkeypatch.setattr(tail, "MAX_SUBSCRIPTIONS", 0)
     monkeypatch.setattr(merge_scheduler, "SMALL_MERGE", 0)
+
+
+@pytest.fixture
+def resume(monkeypatch):
+    """Background merges pause until this is called."""
+    resumed = threading.Event()
+    monkeypatch.setattr(background_merge, "merge_segments", lambda *given: resumed.wait() and merge_segments(*given))
+    yield resumed.set
+    resumed.set()
 
 
 def ids(matcher, a=1):
@@ -35,88 +44,115 @@ def add_segments():
     return matcher
 
 
-def suspend_merge(matcher):
-    [merge] = matcher._index._merges.running
-    child = psutil.Process(merge._child.pid)
-    child.suspend()
-    return child
+def sizes(matcher):
+    return sorted(live.entry.alive for live in matcher._snapshot().segments)
 
 
-def test_changes_copies_and_forks_go_on_during_a_merge(monkeypatch):
-    threads, matcher = threading.active_count(), add_segments()
-    child = suspend_merge(matcher)
+def test_changes_and_matches_go_on_during_a_merge(resume, monkeypatch):
+    matcher = add_segments()
+    [merge] = matcher._index.running_merges
     matcher.remove("s0")
     matcher.add("s1", "a = 2")
-    assert ids(matcher) == ids(pickle.loads(pickle.dumps(matcher))) == IDS[2:]
-    if (pid := os.fork()) == 0:
-        try:
-            monkeypatch.setattr(merge_scheduler, "SMALL_MERGE", 100)
-            matcher.remove("s2")
-            matcher._index.await_merges()
-            os._exit(ids(matcher) != IDS[3:])
-        finally:
-            os._exit(1)
-    assert os.waitpid(pid, 0)[1] == 0
+    assert ids(matcher) == IDS[2:]
     monkeypatch.setattr(tail, "MAX_SUBSCRIPTIONS", 1)
     monkeypatch.setattr(tail, "BUILD_SECONDS", 60)
     matcher.add("s7", "a = 3")
     assert ids(matcher, 3) == ["s7"]
     monkeypatch.setattr(merge_scheduler, "SMALL_MERGE", 100)
-    child.resume()
-    matcher._index._merges.running[0].wait()
+    resume()
+    merge.join()
     assert [ids(matcher, a) for a in (1, 2, 3)] == [IDS[2:7], ["s1"], ["s7"]]
-    assert sorted(live.entry.alive for live in matcher._snapshot().segments) == [1, 1, 5]
-    assert matcher._index._merges._can_spawn
-    assert not child.is_running()
-    assert threading.active_count() <= threads
+    assert sizes(matcher) == [1, 1, 5]
 
 
-def test_a_killed_merge_is_repeated_in_the_calling_thread(caplog):
-    matcher = add_segments()
-    suspend_merge(matcher).send_signal(signal.SIGKILL)
+def test_a_fork_waits_for_a_merge_while_matches_go_on_and_no_other_merge_begins(resume):
+    matcher, seen = add_segments(), []
+
+    def use_matchers():
+        try:
+            wait_for(lambda: background_merge._threads._forks, 60, "the fork did not wait")
+            other = add_segments()
+            seen.extend([other, ids(matcher), other._index.running_merges[0]._thread])
+        finally:
+            resume()
+
+    thread = threading.Thread(target=use_matchers)
+    thread.start()
+    if (pid := os.fork()) == 0:
+        try:
+            seen[0]._index.await_merges()
+            os._exit((ids(matcher), sizes(matcher), sizes(seen[0])) != (IDS, [FACTOR], [FACTOR]))
+        finally:
+            os._exit(1)
+    thread.join()
+    assert (os.waitpid(pid, 0)[1], seen[1:]) == (0, [IDS, None])
+    wait_for(lambda: sizes(seen[0]) == [FACTOR], 60, "the postponed merge did not run")
+
+
+def test_a_failed_merge_is_reported_once_and_later_merges_still_run_in_the_background(monkeypatch, caplog):
+    def fail(*_):
+        raise MemoryError("no space")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(background_merge, "merge_segments", fail)
+        matcher = add_segments()
+        matcher._index.await_merges()
+    assert (ids(matcher), len(sizes(matcher))) == (IDS, FACTOR)
+    assert caplog.text.count("a merge has failed (MemoryError: no space)") == 1
+    matcher.add("t", "a = 1")
+    matcher._snapshot()
+    assert len(matcher._index.running_merges) == 1
     matcher._index.await_merges()
-    assert (ids(matcher), len(matcher._snapshot().segments)) == (IDS, 1)
-    assert "cannot merge in the background" in caplog.text
+    assert sizes(matcher) == [FACTOR + 1]
 
 
-def test_a_module_that_prints_at_startup_does_not_disturb_a_merge(monkeypatch, tmp_path):
-    (tmp_path / "sitecustomize.py").write_text("print('Instrumented', flush=True)")
-    monkeypatch.syspath_prepend(tmp_path)
+def test_without_threads_merges_run_in_the_calling_thread(monkeypatch):
+    def refuse(_):
+        raise RuntimeError("can't start new thread")
+
+    monkeypatch.setattr(threading.Thread, "start", refuse)
     matcher = add_segments()
-    matcher._index.await_merges()
-    assert (ids(matcher), len(matcher._snapshot().segments), matcher._index._merges._can_spawn) == (IDS, 1, True)
+    assert (ids(matcher), sizes(matcher)) == (IDS, [FACTOR])
 
 
-def test_without_an_interpreter_merges_run_in_the_calling_thread(monkeypatch, caplog):
-    monkeypatch.setattr(merge_process, "find_interpreter", lambda: "/no/such/python")
-    matcher = add_segments()
-    assert (ids(matcher), len(matcher._snapshot().segments)) == (IDS, 1)
-    assert "/no/such/python" in caplog.text
-
-
-def test_a_dropped_matcher_ends_its_merge():
-    matcher = add_segments()
-    child = suspend_merge(matcher)
-    del matcher
-    assert not child.is_running()
-
-
-@pytest.mark.exhaustive
-def test_a_change_waits_for_a_merge_once_segments_pile_up(monkeypatch):
+def test_a_change_waits_for_a_merge_once_segments_pile_up(resume, monkeypatch):
     matcher = add_segments()
     monkeypatch.setattr(merge_scheduler, "MAX_SEGMENTS", FACTOR)
     matcher.add("t", "a = 1")
-    assert (ids(matcher), len(matcher._snapshot().segments)) == ([*IDS, "t"], 2)
+    threading.Timer(0.05, resume).start()
+    assert (ids(matcher), sizes(matcher)) == ([*IDS, "t"], [1, FACTOR])
+
+
+def test_programs_that_load_add_and_save_leave_few_segments(tmp_path):
+    Matcher().save(tmp_path)
+    for number in range(FACTOR + 2):
+        matcher = Matcher.load(tmp_path)
+        matcher.add(f"s{number}", "a = 1")
+        matcher.save(tmp_path)
+    assert sorted(entry.alive for entry in latest(tmp_path).segments) == [1, 1, FACTOR]
+
+
+def test_a_save_after_many_removals_leaves_them_out(tmp_path):
+    matcher = Matcher()
+    matcher.add_many(dict.fromkeys(IDS, "a = 1"))
+    assert len(matcher) == FACTOR
+    for id_ in IDS[1:]:
+        matcher.remove(id_)
+    matcher.save(tmp_path)
+    assert [entry.segment.count for entry in latest(tmp_path).segments] == [1]
 
 
 @pytest.mark.exhaustive
-def test_a_program_exits_at_once_and_quietly_during_a_merge():
+def test_a_program_exits_quietly_during_a_merge():
     script = f"""
 from {__name__} import *
 tail.MAX_SUBSCRIPTIONS = merge_scheduler.SMALL_MERGE = 0
+def merge_forever(*given):
+    while True:
+        merge_segments(*given)
+background_merge.merge_segments = merge_forever
 matcher = add_segments()
-print(suspend_merge(matcher).pid)
+assert ids(matcher) == IDS and matcher._index.running_merges
 """
-    done = subprocess.run([sys.executable, "-Wdefault", "-c", script], capture_output=True, text=True, check=True)
-    assert "ResourceWarning" not in done.stderr
-    assert not psutil.pid_exists(int(done.stdout))
+    done = subprocess.run([sys.executable, "-Wdefault", "-c", script], capture_output=True, text=True, timeout=300)
+    assert (done.returncode, done.stderr) == (0, "")

@@ -54,9 +54,11 @@ def test_an_expensive_call_indexes_the_tail_first(matcher, builds, events):
     [
         (f"b in {tuple(range(5_000))}", [{"b": 1}] * 100),
         (f"b = 1 or text has any {tuple(f'a {n}' for n in range(500))}", [{"b": 1, "text": "a " * 20_000}]),
+        ("b = 1 or text has 'storm'", [{"b": 1, "text": "a " * 15_000}]),
+        ("b = 1 or words(text) = 'storm'", [{"b": 1, "text": "a " * 15_000}]),
         ("b = 1 or any c where (x = field(y))", [{"b": 1}]),
     ],
-    ids=["long list", "many phrases", "every pair of values"],
+    ids=["long list", "many phrases", "a word in a long text", "a function of words", "every pair of values"],
 )
 def test_an_expensive_subscription_is_indexed_first(matcher, builds, text, events):
     matcher.add("new", text)

@@ -213,8 +213,6 @@ def test_only_the_storage_layer_modifies_files() -> None:
             continue
         if path.name in ("permissions.py", "transfer_files.py", "packing.py"):  # empty folders, spools, private copies
             continue
-        if path.name == "merge_process.py":  # an anonymous temporary file, for an index in memory
-            continue
         if path.name == "journal.py":  # hints in the host's cache, for an index in an object store
             continue
         if path.parent == LIBRARY / "jit":  # compiled kernels are not part of an index directory

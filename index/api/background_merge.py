@@ -1,0 +1,107 @@
+"""Runs one merge of segments in memory on a thread of its own.
+
+A forked child has no such thread, and would inherit the locks that it holds. A fork therefore waits for the running
+merges, and none starts meanwhile. It waits before it stops other calls (`tocsin.index.jit.locks`), so those go on.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable, Sequence
+from weakref import WeakSet
+
+from tocsin.index.api.memory_segments import merge_segments
+from tocsin.index.contract.engine import Engine
+from tocsin.index.search.reader import LiveSegment
+from tocsin.index.segments.segment import Segment
+from tocsin.schemas.errors import first_line
+
+
+class _MergeThreads:
+    """The merging threads of all matchers."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._lock = threading.Lock()
+        self._started: WeakSet[threading.Thread] = WeakSet()
+        self._forks = 0
+
+    def try_start(self, target: Callable[[], None]) -> threading.Thread | None:
+        """Start a thread, unless a fork is waiting. Waiting for the fork could deadlock: it waits for the caller."""
+        with self._lock:
+            if self._forks:
+                return None
+            self._started.add(thread := threading.Thread(target=target, name="tocsin-merge", daemon=True))
+            thread.start()
+            return thread
+
+    def begin_fork(self) -> None:
+        with self._lock:
+            self._forks += 1
+            running = [thread for thread in self._started if thread.is_alive()]
+        for thread in running:
+            thread.join()
+
+    def end_fork(self) -> None:
+        with self._lock:
+            self._forks -= 1
+
+
+_threads = _MergeThreads()
+# These hooks run in the reverse order of their registration, and the imports above have registered the other one.
+os.register_at_fork(before=_threads.begin_fork, after_in_parent=_threads.end_fork, after_in_child=_threads.reset)
+
+
+class BackgroundMerge:
+    """A merge that begins at the first `poll` or `finish`. A program that exits does not wait for it.
+
+    Attributes
+    ----------
+    inputs
+        The segments by name, with their deletions at the start.
+    merged
+        The result of an ended merge, or None if it has failed.
+    warnings, failure
+        What the build has warned of, and the cause of a failure.
+    """
+
+    def __init__(self, engine: Engine, inputs: Sequence[LiveSegment]) -> None:
+        self.inputs = {live.segment.info.name: live for live in inputs}
+        self.merged: list[Segment] | None = None
+        self.warnings: list[str] = []
+        self.failure = "it was interrupted"
+        self._engine = engine
+        self._thread: threading.Thread | None = None
+        self._has_begun = False
+
+    def poll(self) -> bool:
+        """Return whether the merge has ended."""
+        if not self._has_begun:
+            try:
+                self._thread = _threads.try_start(self._merge)
+                self._has_begun = self._thread is not None
+            except RuntimeError:  # the process can start no thread
+                self.finish()
+        return self._has_begun and not (self._thread and self._thread.is_alive())
+
+    def finish(self) -> None:
+        """Wait for the merge, or run it in this thread if it has not begun."""
+        if not self._has_begun:
+            self._merge()
+            self._has_begun = True
+        self.join()
+
+    def join(self) -> None:
+        """Wait for the thread, if there is one. Unlike the other methods, this needs no lock."""
+        if self._thread is not None:
+            self._thread.join()
+
+    def _merge(self) -> None:
+        inputs = [(live.segment, live.dead) for live in self.inputs.values()]
+        try:
+            self.merged = merge_segments(self._engine, inputs, self.warnings.append)
+        except Exception as error:  # not kept, because its traceback holds the memory of the merge
+            self.failure = f"{type(error).__name__}: {first_line(error)}"
