@@ -215,7 +215,7 @@ def test_extreme_values_match_the_oracle(engine: Engine, case: Callable[[], Case
     _check(engine, case, minimum)
 
 
-@pytest.mark.parametrize(("case", "minimum"), [(long_texts, 28), (large, 26)])
+@pytest.mark.parametrize(("case", "minimum"), [pytest.param(long_texts, 28, marks=pytest.mark.exhaustive), (large, 26)])
 def test_huge_texts_and_expressions_match_the_oracle(case: Callable[[], Case], minimum: int) -> None:
     """These cases have too few events to fill one mask word, so only the default width is tested."""
     _check(BlockEngine(), case, minimum)

@@ -135,7 +135,7 @@ def test_a_signal_at_any_moment_leaves_no_process_and_no_folder(
     ("moment", "words", "name"),
     [
         ("  starting the job", "tocsin.stream.cli", "the job"),
-        ("  starting the job", "kafka.Kafka", "the broker"),
+        pytest.param("  starting the job", "kafka.Kafka", "the broker", marks=pytest.mark.exhaustive),
         pytest.param("  matching: ", "kafka.Kafka", "the broker", marks=pytest.mark.exhaustive),
     ],
 )

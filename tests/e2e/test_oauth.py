@@ -98,6 +98,7 @@ def test_a_rejected_token_is_reported(kafka: tuple[Broker, str], callback: dict[
         clients.connect(_settings(kafka[1], callback))
 
 
+@pytest.mark.exhaustive
 def test_a_job_logs_in_with_a_token_callback_and_abandons_its_batch_if_stopped_while_the_broker_is_silent(
     kafka: tuple[Broker, str], callback: dict[str, str], spark: SparkSession, tmp_path: Path
 ) -> None:

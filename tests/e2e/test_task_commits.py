@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from benchmarks.support import processes
 from tests.e2e.cluster import TWO_EXECUTORS, StandaloneCluster
 from tests.e2e.harness import PATIENCE, running_job
@@ -21,7 +23,9 @@ SPECULATION = {
 """Starts a copy of any task that is slower than its sibling."""
 
 
+@pytest.mark.exhaustive
 def test_two_executors_commit_every_event_once(broker, tmp_path):
+    """In CI, test_auto_commits.py kills committing tasks, and test_shards.py runs two executors."""
     rng = random.Random(23)
     filters = {f"s{n}": f"a in ({n % 7}^0.5, {7 + n % 11}) and b > {rng.randrange(100)}" for n in range(300)}
     labels = {id_: {"user": str(n % 9)} if n % 5 else {} for n, id_ in enumerate(filters)}

@@ -179,7 +179,9 @@ def files_of(root: Path) -> set[Path]:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if "step" in metafunc.fixturenames:
-        metafunc.parametrize("step", STEPS)
+        is_variant = {name: name.startswith(("publish_", "merge_")) for name in STEPS}  # with a second writer
+        steps = [pytest.param(name, marks=[pytest.mark.exhaustive] * is_variant[name]) for name in STEPS]
+        metafunc.parametrize("step", steps)
 
 
 def calls(path: Path) -> Iterator[ast.Call]:

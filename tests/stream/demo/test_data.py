@@ -146,6 +146,7 @@ def test_the_seed_decides_the_generated_subscriptions() -> None:
     assert dict(generated_subscriptions(flights, 50, 1)) != dict(generated_subscriptions(flights, 50, 2))
 
 
+@pytest.mark.exhaustive
 def test_most_example_subscriptions_match_some_flight_and_none_matches_many() -> None:
     written = [s for s in decoded() if s.id in example_subscriptions()]
     events = [event for _, event in build_events(EVENTS)]

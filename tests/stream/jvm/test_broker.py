@@ -151,6 +151,7 @@ def test_folder_in_use_is_rejected_before_it_is_modified(dashed: Broker, folder:
     assert dashed.running
 
 
+@pytest.mark.exhaustive
 def test_folder_stays_locked_while_the_broker_outlives_its_owner(tmp_path: Path) -> None:
     """The watchdog takes a moment to kill the broker, and no other broker may write until then."""
     broker = Broker(tmp_path)
