@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 import sys
+from decimal import Decimal
 from difflib import get_close_matches
 from typing import Any, Final, NamedTuple
 
@@ -19,6 +20,15 @@ MAX_COUNT: Final = 1_000
 MAX_EPOCH_LENGTH: Final = 256
 MAX_DAYS: Final = 3_650
 MAX_EXPECTED_KEYS: Final = 1_000
+
+AMOUNT_PLACES: Final = 18
+MAX_AMOUNT: Final = 10**24
+MAX_OVER: Final = 10**18
+"""A sum rounds an amount up to this many decimal places, and caps it far above the largest ``over``."""
+
+MAX_SUM_TIMES: Final = 1_000
+SUM_INTERVALS: Final = 500
+"""A sum's window with more than this many times merges those in each interval. ``within`` has this many intervals."""
 
 MAX_KEY_BYTES: Final = 1_024
 """The state stores a key whose JSON is longer than this in a shortened form."""
@@ -71,6 +81,14 @@ class AlertPolicy(msgspec.Struct, frozen=True):
     changed: str = ""
     by: str = ""
     expect: tuple[str, ...] = ()
+    sum: str = ""
+    over: int | float = 0
+    keep_window: bool = False
+
+    @property
+    def attributes(self) -> tuple[str, ...]:
+        """The attributes that it reads, apart from those of ``until``."""
+        return tuple(filter(None, (*self.per, self.distinct, self.changed, self.sum)))
 
     @property
     def longest(self) -> int:
@@ -100,7 +118,10 @@ _DURATIONS: Final = ("cooldown", "within", "for", "silence", "repeat")
 
 _NEEDS: Final = {
     "count": ("within",),
-    "within": ("count",),
+    "within": ("count", "sum"),
+    "keep_window": ("count", "sum"),
+    "sum": ("over",),
+    "over": ("sum",),
     "distinct": ("count",),
     "on_change": ("per", "until"),
     "for": ("on_change",),
@@ -116,9 +137,10 @@ _EXCLUDES: Final = {
     "on_change": ("count",),
     "silence": ("cooldown", "count", "on_change"),
     "changed": ("count", "on_change", "silence"),
+    "sum": ("count", "distinct", "on_change", "silence", "changed"),
 }
 
-_RULES: Final = ("cooldown", "count", "on_change", "silence", "changed")
+_RULES: Final = ("cooldown", "count", "sum", "on_change", "silence", "changed")
 
 _SCOPED: Final = b',"scope":true}'
 """The end of a scoped subscription's stored policy. A release without scopes rejects it, as any unknown field."""
@@ -145,6 +167,8 @@ def parse_policy(fields: Any, limits: Limits = NO_LIMITS) -> AlertPolicy:
     for name in options:
         if name in _NEEDS and options.keys().isdisjoint(_NEEDS[name]):
             raise _contradiction(name, f"{name} needs {' or '.join(_NEEDS[name])}; add that, or remove {name}")
+    if "sum" in options and "within" not in options:
+        raise _contradiction("sum", "sum needs within; add that, or remove sum")
     if options.keys().isdisjoint(_RULES):
         raise _contradiction("", f"the policy has no rule; add one of: {', '.join(_RULES)}, or remove the policy")
     if "expect" in options:
@@ -201,10 +225,10 @@ def _parse_option(name: str, value: Any, limits: Limits) -> Any:
             expected = f'a list of at most {MAX_KEY_ATTRIBUTES} attributes, such as ["host"]'
             raise _invalid(name, f"is {describe_value(value)}; use {expected}")
         return tuple(sorted({_check_attribute(name, item, limits) for item in value}))
-    if name in ("distinct", "changed"):
+    if name in ("distinct", "changed", "sum"):
         return _check_attribute(name, value, limits)
-    if name == "by":
-        return _parse_change(value)
+    if name in ("by", "over"):
+        return _parse_change(value) if name == "by" else _parse_limit(value)
     _check_plain_option(name, value)
     return value
 
@@ -214,7 +238,7 @@ def _check_plain_option(name: str, value: Any) -> None:
         raise _invalid(name, f"is {describe_value(value)}; use a whole number from 1 to {MAX_COUNT:,}")
     if name == "epoch" and (not isinstance(value, str) or len(value) > MAX_EPOCH_LENGTH):
         raise _invalid(name, f"is {describe_value(value)}; use a string of at most {MAX_EPOCH_LENGTH} characters")
-    if name in ("on_change", "resolved") and not isinstance(value, bool):
+    if name in ("on_change", "resolved", "keep_window") and not isinstance(value, bool):
         raise _invalid(name, f"is {describe_value(value)}; use true or false")
     if name == "until" and not (isinstance(value, str) and value.strip()):
         raise _invalid(name, f'is {describe_value(value)}; use a filter, such as "load < 80"')
@@ -257,6 +281,19 @@ def _parse_change(value: Any) -> str:
     if found is None or not 0 < float(found[2]) < math.inf:
         raise _invalid("by", f'is {describe_value(value)}; use a change other than 0, such as 5, "+5", "10%" or "-10%"')
     return f"{found[1]}{_to_canonical(float(found[2]))}{found[3]}"
+
+
+def _parse_limit(value: Any) -> Value:
+    """Read ``over`` from a number or its text, and reject one that the stored number would not equal."""
+    text = str(value) if isinstance(value, str | Decimal) or _is_number(value) else ""
+    found = _CHANGE.fullmatch(text)
+    if found is None or found[1] or found[3] or not 0 < (exact := Decimal(text)) <= MAX_OVER:
+        raise _invalid("over", f"is {describe_value(value)}; use a number above 0 and up to {MAX_OVER:.0e}")
+    if exact == int(exact):
+        return int(exact)
+    if exact != Decimal(repr(float(exact))) or 10**AMOUNT_PLACES % exact.as_integer_ratio()[1]:
+        raise _invalid("over", f"is {text}; use a fraction of at most 15 digits and {AMOUNT_PLACES} decimal places")
+    return float(exact)
 
 
 def _parse_expected(keys: bool | list[Any], per: tuple[str, ...]) -> tuple[str, ...]:

@@ -170,12 +170,15 @@ class AlertDetails(msgspec.Struct, JsonResult, frozen=True):
         With ``on_change`` or ``silence``: an id that all alerts of one run or silence have in common.
     reference
         With ``changed``: the attribute, with the values that the event was compared with.
+    total
+        With ``sum``: the total of the window. The JSON has every digit, and a fraction is read as the nearest float.
     """
 
     key: dict[str, list[Value | None]]
     status: AlertStatus
     incident: str | msgspec.UnsetType = msgspec.UNSET
     reference: dict[str, list[Value | None]] | msgspec.UnsetType = msgspec.UNSET
+    total: int | float | msgspec.UnsetType = msgspec.UNSET
 
 
 class Notification(msgspec.Struct, JsonResult, frozen=True):

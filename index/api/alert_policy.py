@@ -1,6 +1,7 @@
 """The type of the argument ``alert``, for editors and type checkers."""
 
 from collections.abc import Mapping, Sequence
+from decimal import Decimal
 from typing import Any, TypedDict
 
 AlertPolicy = TypedDict(
@@ -11,6 +12,9 @@ AlertPolicy = TypedDict(
         "count": int,
         "within": str,
         "distinct": str,
+        "sum": str,
+        "over": float | str | Decimal,
+        "keep_window": bool,
         "on_change": bool,
         "until": str,
         "for": str,  # a keyword, which rules out the class syntax

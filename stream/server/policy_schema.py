@@ -38,6 +38,10 @@ class AlertPolicy(msgspec.Struct, forbid_unknown_fields=True):
         With ``changed``: the least change, such as ``5``, ``"+5"``, ``"10%"`` or ``"-10%"``.
     expect
         With ``silence``: the keys to report even if they never match. Without ``per``, it is ``true``.
+    sum, over
+        Notifies when this attribute's total in the window ``within`` exceeds ``over``.
+    keep_window
+        With ``count`` or ``sum``: an alert does not empty the window, so each further match can notify.
     """
 
     per: list[str] | str | None = None
@@ -55,3 +59,6 @@ class AlertPolicy(msgspec.Struct, forbid_unknown_fields=True):
     changed: str | None = None
     by: float | str | None = None
     expect: bool | list[dict[str, Any]] | None = None
+    sum: str | None = None
+    over: float | str | None = None
+    keep_window: bool | None = None
