@@ -23,12 +23,13 @@ class KeyShape(NamedTuple):
     has_silence: bool
     resolved: bool
     is_scoped: bool = False
+    sum: str = ""
 
     @classmethod
     def of(cls, p: AlertPolicy, is_scoped: bool = False) -> KeyShape:
         """Return a policy's shape."""
         flags = bool(p.by), p.on_change, bool(p.until), bool(p.silence), p.resolved
-        return cls(p.per, p.distinct, p.changed, *flags, is_scoped)
+        return cls(p.per, p.distinct, p.changed, *flags, is_scoped, p.sum)
 
     @property
     def filters_ends(self) -> bool:
@@ -56,4 +57,5 @@ class KeyShapes(NamedTuple):
     @property
     def attributes(self) -> frozenset[str]:
         """The attributes that any of the policies reads."""
-        return frozenset(name for shape in self.shapes for name in (*shape.per, shape.distinct, shape.changed) if name)
+        names = (name for shape in self.shapes for name in (*shape.per, shape.distinct, shape.changed, shape.sum))
+        return frozenset(filter(None, names))

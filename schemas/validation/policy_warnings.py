@@ -20,7 +20,7 @@ _NO_ATTRIBUTE: Final = re.compile(r"\w\(.*\)\Z|(?:\A|\.)\*\Z|\A\$(?!key\Z|topic\
 def find_policy_mistakes(policy: AlertPolicy, expression: Expression, until: Expression | None) -> Iterator[str]:
     """Yield the likely mistakes of a policy, given the subscription's filter and the policy's ``until``."""
     tested = _attributes(expression)
-    for name in filter(None, (*policy.per, policy.distinct, policy.changed)):
+    for name in policy.attributes:
         if message := describe_name(name, tested):
             yield message
     leaves = list(_outer_leaves(expression))
@@ -48,6 +48,14 @@ def describe_late_events(count: int, newest: int) -> str:
         f"{count:,} late event{' was' if count == 1 else 's were'} ignored, because the policy had already seen the "
         f"time {newest if moment is None else moment.isoformat()}; if that time is wrong, change the policy's epoch, "
         "and otherwise send the events in order or lengthen the grace period"
+    )
+
+
+def describe_ignored_events(count: int) -> str:
+    """Return the warning about matches that a sum has left out."""
+    return (
+        f"a sum ignored {count:,} match{'' if count == 1 else 'es'} without the key in per or without exactly one "
+        "positive number; send amounts as numbers, not as text, and exclude refunds and keyless events in the filter"
     )
 
 
