@@ -184,7 +184,8 @@ class AlertDetails(msgspec.Struct, JsonResult, frozen=True):
 class Notification(msgspec.Struct, JsonResult, frozen=True):
     """One match of one event (``emit = "match"``).
 
-    ``event_body`` is set only with ``include_event``, and ``alert`` only for a subscription with a policy.
+    ``event_body`` is set only with ``include_event``; ``bytes(event_body)`` is the event as JSON. ``alert`` is set only
+    for a subscription with a policy. A field that is not set is ``msgspec.UNSET``, which is false.
     """
 
     subscription: str

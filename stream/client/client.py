@@ -238,7 +238,8 @@ class Client(Closeable):
     ) -> Receipt:
         """Send an event, a mapping or the text of a JSON object, to the first of ``topics.events``.
 
-        ``timestamp`` is the event's time, with a time zone; by default now.
+        The call waits for the brokers' acknowledgement. ``headers`` is a mapping or a list of pairs, with text or bytes
+        as values. ``timestamp`` is the event's time, with a time zone; by default now.
 
         Raises
         ------

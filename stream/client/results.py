@@ -68,7 +68,10 @@ class Replay(msgspec.Struct, JsonResult, frozen=True):
 
 
 class Replacement(msgspec.Struct, JsonResult, frozen=True):
-    """The number of subscriptions that a replacement added, changed, removed and left as they were."""
+    """The number of subscriptions that a replacement added, changed, removed and left as they were.
+
+    An id that the job has only rejected counts as absent, if the client can read the state topic.
+    """
 
     added: int
     changed: int

@@ -1,6 +1,7 @@
 """The Python examples in the docs run and print what the docs show."""
 
 import ast
+import inspect
 import re
 from pathlib import Path
 
@@ -26,7 +27,8 @@ def test_each_expression_has_the_value_in_the_comment_below_it(page, tmp_path, m
     assert compared
 
 
-def test_the_api_page_names_every_public_name_and_method():
-    page = (ROOT / "docs" / "python-api.md").read_text()
-    names = [*tocsin.__all__, *(name for name in vars(tocsin.Matcher) if not name.startswith("_"))]
-    assert [name for name in names if not re.search(rf"[`.]{name}\b", page)] == []
+def test_the_reference_has_every_public_name_and_each_method_has_a_docstring():
+    listed = re.findall(r"^\.\. auto\w+:: tocsin\.(\w+)$", (ROOT / "docs" / "api.rst").read_text(), re.MULTILINE)
+    assert set(tocsin.__all__) - set(listed) == set()
+    methods = [one for kind in (tocsin.Matcher, tocsin.Client) for one in inspect.getmembers(kind, inspect.isroutine)]
+    assert [name for name, method in methods if not name.startswith("_") and not method.__doc__] == []
