@@ -23,9 +23,11 @@ GROUP_COLUMNS = 6
 ROLE, KEY, SIZE, BASE, WORDS, IS_BITMAP = range(GROUP_COLUMNS)
 """``SIZE`` members, counted from ``BASE``, take ``WORDS`` words: one each, or one for 32 if they are a bitmap."""
 
-MATCHED, UNTIL, OBSERVED, EXPECTED, IGNORED = range(5)
+ROLES = 6
+MATCHED, UNTIL, OBSERVED, EXPECTED, IGNORED, INCOMPLETE = range(ROLES)
 """The roles of a group: the event matches the members' filters, or their ``until`` and scope; it has the key, and so
 ends the runs that it does not match; or the members expect the key. An ``OBSERVED`` group has size 1, but no members.
+An ``INCOMPLETE`` group is a match of sums that lacks their key or amount, and is only counted.
 """
 
 MEMBER_COLUMNS = 2

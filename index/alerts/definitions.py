@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Iterable
+from fractions import Fraction
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -12,7 +13,7 @@ import numpy as np
 
 from tocsin.index.alerts import layout as at
 from tocsin.index.reference.alert_oracle import RETENTION
-from tocsin.schemas.alerts import AlertPolicy, LeastChange, decode_policy, is_scoped_policy
+from tocsin.schemas.alerts import AlertPolicy, decode_policy, is_scoped_policy
 
 _MASK_BITS, _BITS_PER_NAME = 62, 3
 
@@ -60,10 +61,15 @@ def compile_policy(encoded: bytes) -> CompiledPolicy:
 def _compile(encoded: bytes) -> CompiledPolicy:
     p = decode_policy(encoded)
     filters_ends = bool(p.until) or (p.on_change and is_scoped_policy(encoded))
-    direction, amount, is_percentage = p.least_change or LeastChange(0, 0.0, False)
     row = _kind(p), p.longest + RETENTION, p.cooldown, p.count, p.within, p.for_, p.repeat, filters_ends, p.silence
-    change = direction, int(np.float64(amount).view(np.int64)), is_percentage
-    return CompiledPolicy(encoded, p, p.identity, (*row, p.resolved, *change))
+    return CompiledPolicy(encoded, p, p.identity, (*row, p.resolved, *_shared_columns(p)))
+
+
+def _shared_columns(policy: AlertPolicy) -> tuple[int, int, bool]:
+    """Return the columns that hold ``by``, or else ``over`` and ``keep_window``."""
+    if (change := policy.least_change) is not None:
+        return change.direction, int(np.float64(change.amount).view(np.int64)), change.is_percentage
+    return *divmod(int(Fraction(repr(policy.over)) * at.AMOUNT_BASE), at.AMOUNT_BASE), policy.keep_window
 
 
 _compile_short, _compile_long = lru_cache(4096)(_compile), lru_cache(4)(_compile)
@@ -100,6 +106,8 @@ def _name_mask(name: str) -> int:
 def _kind(policy: AlertPolicy) -> int:
     if policy.count:
         return at.COUNTS_VALUES if policy.distinct else at.COUNTS_MATCHES
+    if policy.sum:
+        return at.ADDS_AMOUNTS
     if policy.on_change:
         return at.FOLLOWS_RUNS
     return at.AWAITS_SILENCE if policy.silence else at.COMPARES_VALUES if policy.changed else at.EACH_MATCH

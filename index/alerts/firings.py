@@ -10,6 +10,7 @@ import numpy.typing as npt
 
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
+from tocsin.index.alerts.amounts import format_amounts
 from tocsin.index.alerts.batch import AlertBatch, AlertEvents, empty_rows
 from tocsin.index.alerts.compaction import are_needed
 from tocsin.index.alerts.definitions import Definition, compile_policy
@@ -23,8 +24,8 @@ from tocsin.schemas.records import AlertStatus
 STATUSES: tuple[AlertStatus, ...] = ("firing", "silent", "resolved")
 """By their numbers in `tocsin.index.alerts.layout`."""
 
-FIELDS = 9
-CAUSE, SUBSCRIPTION, STATUS, SCORE, INCIDENT, EVENT, KEY, REFERENCE, IS_UNMATCHED = range(FIELDS)
+FIELDS = 10
+CAUSE, SUBSCRIPTION, STATUS, SCORE, INCIDENT, EVENT, KEY, REFERENCE, IS_UNMATCHED, TOTAL = range(FIELDS)
 """The columns of `Firings`. ``CAUSE`` is the event's position among the processed ones, or -1 for the clock.
 ``INCIDENT`` is 0 if there is none. ``IS_UNMATCHED`` is set if the cited event matches neither filter."""
 
@@ -41,8 +42,8 @@ class Firings(NamedTuple):
     Attributes
     ----------
     columns
-        int64 [FIELDS, alerts]. ``REFERENCE`` is negative if there is none.
-    subscriptions, events, keys, references
+        int64 [FIELDS, alerts]. ``REFERENCE`` and ``TOTAL`` are negative if there is none.
+    subscriptions, events, keys, references, totals
         What the columns refer to. For ``silent``, the event is the last match, without its body and headers.
     """
 
@@ -51,6 +52,7 @@ class Firings(NamedTuple):
     events: AlertEvents
     keys: ByteRows
     references: ByteRows
+    totals: ByteRows
 
     @property
     def size(self) -> int:
@@ -103,6 +105,9 @@ class Output:
         compared = np.flatnonzero(~is_silent & (out[at.OUT_BLOB] != at.NONE))
         references = ByteRows.of([self._texts[text][_REFERENCE_HEAD:] for text in out[at.OUT_BLOB, compared].tolist()])
         columns[REFERENCE], columns[CAUSE] = scatter_rows(references, compared, len(is_silent)).codes, -1
+        totals, columns[TOTAL] = empty_rows(0), -1
+        if len(summed := np.flatnonzero(out[at.OUT_TOTAL] != at.NONE)):
+            totals, columns[TOTAL, summed] = format_amounts(out[at.OUT_TOTAL :, summed]), np.arange(len(summed))
 
         keys, events = empty_rows(0), AlertEvents.bare(np.zeros((col.EVENT_COLUMNS, 0), np.int64))
         if batch is not None and causes is not None:
@@ -119,7 +124,7 @@ class Output:
         if batch is not None:
             order = np.argsort(columns[CAUSE] * len(subscriptions) + columns[SUBSCRIPTION], kind="stable")
             columns = columns.take(order, axis=1)
-        yield Firings(columns, subscriptions, events, keys, references)
+        yield Firings(columns, subscriptions, events, keys, references, totals)
 
     def _last_matches(self, out: Int64s) -> tuple[ByteRows, AlertEvents]:
         """Return what some silences cite. For an expected key that is the start of the wait, at a unique position."""

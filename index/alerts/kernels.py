@@ -10,7 +10,8 @@ import numpy as np
 
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE
+from tocsin.index.alerts.layout import NEVER, NONE
+from tocsin.index.alerts.references import has_changed
 from tocsin.index.alerts.steady_runs import MIN_MEMBERS, continue_runs, skip_closed_runs
 from tocsin.index.alerts.steps import GROUP, SCORE, SLOT
 from tocsin.index.alerts.storage import (
@@ -28,16 +29,14 @@ from tocsin.index.alerts.storage import (
     replace_first_timer,
     store_text,
 )
+from tocsin.index.alerts.sums import add_to_sum, exceeds_limit, report_total
 from tocsin.index.alerts.value_texts import read_word
-from tocsin.index.alerts.windows import add_to_window, trim_window
+from tocsin.index.alerts.windows import add_to_window, newest_time, trim_window
 from tocsin.index.block.simd.prefetch import prefetch
 from tocsin.index.jit.kernel import inlined, kernel
 
 _AHEAD = 8
 """An entry is prefetched this many steps before its use, and its bucket twice as many."""
-
-_ROUNDING = 2.0**-53
-"""The relative error of rounding to a double."""
 
 _SPREAD = 0x2545F4914F6CDD1D
 
@@ -129,6 +128,10 @@ def _apply_member(groups, group, role, slot, score, tables):  # type: ignore[no-
         _match(groups, group, find_or_add(slot, low, high, tables), score, tables)
     elif role == col.EXPECTED:
         _expect(groups, group, find_or_add(slot, low, high, tables), tables)
+    elif role == col.INCOMPLETE:
+        tables.rules[slot, at.IGNORED] += 1
+        tables.counters[at.ALL_IGNORED] += 1
+        tables.counters[at.IGNORED_SLOT] = slot
 
 
 @inlined
@@ -136,9 +139,13 @@ def _match(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
     rules, entries, event = tables.rules, tables.entries, groups.owner[group]
     slot, time = entries[entry, at.SLOT], groups.events[col.TIME, event]
     entries[entry, at.TOUCHED] = groups.sequence[event]
-    if rules[slot, at.KIND] >= at.FOLLOWS_RUNS and _is_late(time, entry, tables):
+    kind = rules[slot, at.KIND]
+    if kind in (at.FOLLOWS_RUNS, at.COMPARES_VALUES):
+        if _is_late(time, entry, tables):
+            return
+    elif (kind == at.ADDS_AMOUNTS or rules[slot, at.KEEPS_WINDOW]) and _precedes_window(time, entry, tables):
         return
-    if rules[slot, at.KIND] == at.AWAITS_SILENCE:
+    if kind == at.AWAITS_SILENCE:
         _break_silence(groups, group, entry, score, tables)
     elif _is_due(groups, group, entry, time, tables) and (
         not rules[slot, at.COOLDOWN] or time >= entries[entry, at.NOTIFIED] + rules[slot, at.COOLDOWN]
@@ -164,7 +171,10 @@ def _is_due(groups, group, entry, time, tables):  # type: ignore[no-untyped-def]
     if kind == at.EACH_MATCH:
         return True
     if kind == at.COMPARES_VALUES:
-        return _has_changed(groups, group, entry, tables)
+        return has_changed(groups, group, entry, tables)
+    if kind == at.ADDS_AMOUNTS:
+        add_to_sum(groups.data, groups.data_offsets[group], time, entry, tables)
+        return exceeds_limit(entry, tables)
     if kind == at.COUNTS_MATCHES:
         add_to_window(groups.sequence[groups.owner[group]], time, entry, tables)
     else:
@@ -180,9 +190,11 @@ def _notify(groups, group, entry, score, tables):  # type: ignore[no-untyped-def
     entries[entry, at.NOTIFIED] = groups.events[col.TIME, groups.owner[group]]
     entries[entry, at.FLAGS] |= at.HAS_NOTIFIED
     emit(group, entry, at.FIRING, score, entries[entry, at.BLOB] if kind == at.COMPARES_VALUES else NONE, tables)
+    if kind == at.ADDS_AMOUNTS:
+        report_total(entry, tables)
     if kind == at.COMPARES_VALUES:
         store_text(groups.data, groups.data_offsets, group, True, entry, tables)
-    elif kind != at.FOLLOWS_RUNS:
+    elif kind != at.FOLLOWS_RUNS and not tables.rules[entries[entry, at.SLOT], at.KEEPS_WINDOW]:
         empty_blob(entry, tables)
 
 
@@ -193,6 +205,16 @@ def _is_late(time, entry, tables):  # type: ignore[no-untyped-def]
     if time >= newest - tables.counters[at.GRACE] or not has_current_rules(tables):
         return False
     _count_late(newest, tables.entries[entry, at.SLOT], tables)
+    return True
+
+
+@inlined
+def _precedes_window(time, entry, tables):  # type: ignore[no-untyped-def]
+    """Return whether an event is too old for its key's window, and count it as late if so."""
+    newest, slot = newest_time(entry, tables), tables.entries[entry, at.SLOT]
+    if time > newest - tables.rules[slot, at.WITHIN]:
+        return False
+    _count_late(newest, slot, tables)
     return True
 
 
@@ -312,35 +334,6 @@ def _observes(events, event, slot, rules):  # type: ignore[no-untyped-def]
     if timestamp == NEVER:  # an event without a time is outside every bound
         return rules[slot, at.NOT_BEFORE] == NEVER and rules[slot, at.NOT_AFTER] == -NEVER
     return rules[slot, at.NOT_BEFORE] <= timestamp <= rules[slot, at.NOT_AFTER]
-
-
-@kernel
-def _has_changed(groups, group, entry, tables):  # type: ignore[no-untyped-def]
-    """Compare a match with the reference. Both begin as `tocsin.index.alerts.keys.changed_data` writes them."""
-    rules, slot, start = tables.rules, tables.entries[entry, at.SLOT], groups.data_offsets[group]
-    if not is_blob_empty(entry, tables):
-        stored = 8 * (tables.entries[entry, at.BLOB] + BLOB_HEADER + 1)
-        new_word, old_word = read_word(groups.data, start), read_word(tables.arena_bytes, stored)
-        if not rules[slot, at.AMOUNT]:
-            return new_word != old_word
-        new, old = _to_double(read_word(groups.data, start + 8)), _to_double(read_word(tables.arena_bytes, stored + 8))
-        move = (new - old) + (new_word - old_word)
-        if not (move > 0 and rules[slot, at.DIRECTION] < 0) and not (move < 0 and rules[slot, at.DIRECTION] > 0):
-            least = _to_double(rules[slot, at.AMOUNT]) * (abs(old) / 100 if rules[slot, at.IS_PERCENTAGE] else 1.0)
-            return move != 0 and abs(move) + (_error_of(new) + _error_of(old)) >= least * (1 - 6 * _ROUNDING)
-    store_text(groups.data, groups.data_offsets, group, False, entry, tables)
-    return False
-
-
-@inlined
-def _error_of(double):  # type: ignore[no-untyped-def]
-    """Return how far a double can be from the decimal number that it stands for. Integers of 64 bits are exact."""
-    return 0.0 if double == np.floor(double) and abs(double) <= 2.0**63 else _ROUNDING * abs(double)
-
-
-@inlined
-def _to_double(bits):  # type: ignore[no-untyped-def]
-    return np.int64(bits).view(np.float64)
 
 
 @kernel

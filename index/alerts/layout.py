@@ -13,9 +13,10 @@ A chain of ``runs`` has every open run, and closed ones until a search passes th
 `ARMED` entry whose subscription is not paused.
 
 An entry holds its key as a 128-bit BLAKE2b digest. The blob of a ``count`` policy is its window, as (value digest,
-time) pairs in order of time. Other blobs are a *text*, which is a number of bytes followed by these bytes: the key of
-a run, the last match of a ``silence`` policy, or the reference of a ``changed`` policy. Entries and blobs are only
-appended; `tocsin.index.alerts.compaction` removes them.
+time) pairs in order of time. That of a ``sum`` policy is described in `tocsin.index.alerts.sums`. Other blobs are a
+*text*, which is a number of bytes followed by these bytes: the key of a run, the last match of a ``silence`` policy, or
+the reference of a ``changed`` policy. Entries and blobs are only appended; `tocsin.index.alerts.compaction` removes
+them.
 """
 
 from __future__ import annotations
@@ -58,11 +59,17 @@ has the bits of a double. ``IS_STARTING`` and ``IS_RESUMING`` mark deadlines tha
 also set if a scope selects the events that end a run.
 """
 
+OVER_WHOLE, OVER_FRACTION, KEEPS_WINDOW, IGNORED = DIRECTION, AMOUNT, IS_PERCENTAGE, UNRELATED
+"""A policy with a window uses these columns for ``over``, ``keep_window``, and the matches that its sum has ignored."""
+
 AT_NEXT_TIME, WITH_ROOM = 1, 2
 """The bits of ``IS_STARTING``: expected keys are new, or have been evicted."""
 
-EACH_MATCH, COUNTS_MATCHES, COUNTS_VALUES, AWAITS_SILENCE, FOLLOWS_RUNS, COMPARES_VALUES = range(6)
-"""The kinds of policy. The last two ignore late events."""
+EACH_MATCH, COUNTS_MATCHES, COUNTS_VALUES, AWAITS_SILENCE, FOLLOWS_RUNS, COMPARES_VALUES, ADDS_AMOUNTS = range(7)
+"""The kinds of policy."""
+
+AMOUNT_WORDS, AMOUNT_BASE = 3, 10**18
+"""An amount is three digits in this base, the most significant first. The last one is its fraction."""
 
 ENTRY_COLUMNS = 13
 KEY_LOW, KEY_HIGH, SLOT, NEXT, NEXT_RUN, FLAGS, NEWEST, EXPIRES, NOTIFIED, STARTED, TOUCHED, BLOB = range(12)
@@ -84,18 +91,23 @@ ENTRY_BYTES = 128
 
 BLOB_HEADER = 2
 
-COUNTERS = 18
+STORED_COUNTERS, COUNTERS = 18, 20
 ENTRIES, WORDS, TIMERS, EVENTS, CLOCK, NOW, FULL_BYTES, LIMIT_BYTES, NEXT_COMPACTION, OUTPUTS = range(10)
 """The used lengths of three arrays; the events so far; the clock and the time of processing; the size at which the
 state is compacted, and its limit; the clock at which it is compacted; and the used length of the output."""
 
-RULES, GRACE, ALL_SUPPRESSED, ALL_LATE, LATE_SLOT, LATE_BEFORE, ALL_UNRELATED, UNRELATED_SLOT = range(10, COUNTERS)
+RULES, GRACE, ALL_SUPPRESSED, ALL_LATE, LATE_SLOT, LATE_BEFORE, ALL_UNRELATED, UNRELATED_SLOT = range(10, 18)
 """The version of the rules; the grace period; and totals, with the slot of the last case and the time that made it
 late."""
 
-OUTPUT_COLUMNS = 7
-OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_WAIT_START = range(OUTPUT_COLUMNS)
-"""``OUT_BLOB`` is the last match of a silence, or a reference. Only a silence has the start of a wait."""
+ALL_IGNORED, IGNORED_SLOT = range(STORED_COUNTERS, COUNTERS)
+"""The matches that sums have ignored, and the slot of the last one. Snapshots omit these: only differences are read."""
+
+OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_WAIT_START, OUT_TOTAL = range(8)
+"""``OUT_BLOB`` is the last match of a silence, or a reference. Only a silence has the start of a wait. ``OUT_TOTAL`` is
+the first word of a sum's total, or `NONE`."""
+
+OUTPUT_COLUMNS = OUT_TOTAL + AMOUNT_WORDS
 
 FIRING, SILENT, ENDED = range(3)
 

@@ -9,6 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.alerts import columns as col
+from tocsin.index.alerts.amounts import amount_data
 from tocsin.index.alerts.batch import empty_rows
 from tocsin.index.alerts.keys import (
     Values,
@@ -117,7 +118,8 @@ class _Grouping:
             own[HAS_SILENCE] = shape.has_silence
             own[IS_UNMATCHED] = is_unmatched = role == col.UNTIL and not shape.has_until
             self._needs_masks |= is_unmatched
-            self._groups[shape.per].append((self._with_data(own, shape), shape))
+            own = self._with_amounts(own, shape) if shape.sum else self._with_data(own, shape)
+            self._groups[shape.per].append((own, shape))
 
     def observe(self, per: tuple[str, ...], is_cited: bool) -> None:
         self._observed += self._block.size
@@ -131,7 +133,7 @@ class _Grouping:
         parts = [self._with_keys(per, own) for per, own in self._groups.items()]
         groups = np.concatenate([np.zeros((FIELDS, 0), np.int64), *parts], axis=1)
         if sum(map(len, self._groups.values())) > 1:
-            groups = groups.take(np.argsort(groups[ROW] * col.IGNORED + groups[ROLE], kind="stable"), axis=1)
+            groups = groups.take(np.argsort(groups[ROW] * col.ROLES + groups[ROLE], kind="stable"), axis=1)
         members = np.concatenate(self._subscriptions), np.concatenate(self._scores)
         present = present_masks(self._block) if self._needs_masks else None
         return PolicyMatches(found, groups, *members, self._keys.table(), self._data.table(), present, self._absent)
@@ -150,8 +152,16 @@ class _Grouping:
         groups[DATA] = self._data.add(Lookup(data, values.codes))
         return groups.compress(is_kept, axis=1)
 
+    def _with_amounts(self, groups: Int64s, shape: KeyShape) -> Int64s:
+        """Add what ``sum`` reads, and mark the groups of events without an amount."""
+        values = self._read(shape.sum, groups)
+        data, is_amount = amount_data(self._block, values)
+        groups[DATA] = self._data.add(Lookup(data, values.codes))
+        _mark_incomplete(groups, ~is_amount[values.codes])
+        return groups
+
     def _with_keys(self, per: tuple[str, ...], parts: list[tuple[Int64s, KeyShape | None]]) -> Int64s:
-        """Add the keys, and drop the groups of events that ``on_change`` ignores."""
+        """Add the keys, and drop the groups of events that ``on_change`` ignores. Those of a ``sum`` are marked."""
         groups = np.concatenate([own for own, _ in parts], axis=1)
         keys, is_complete = self._read_keys(per, groups)
         groups[KEY] = self._keys.add(keys)
@@ -159,8 +169,11 @@ class _Grouping:
             raise TooManyMatches
         if is_complete.all():
             return groups
+        sizes = [own.shape[1] for own, _ in parts]
+        if any(are_sums := [shape is not None and bool(shape.sum) for _, shape in parts]):
+            _mark_incomplete(groups, ~is_complete & np.repeat(are_sums, sizes))
         takes_any = [shape is not None and not shape.on_change for _, shape in parts]
-        return groups.compress(is_complete | np.repeat(takes_any, [own.shape[1] for own, _ in parts]), axis=1)
+        return groups.compress(is_complete | np.repeat(takes_any, sizes), axis=1)
 
     def _read_keys(self, per: tuple[str, ...], groups: Int64s) -> tuple[Lookup, npt.NDArray[np.bool_] | np.bool_]:
         """Return the key of each group, and whether its event has all of the key's attributes."""
@@ -199,6 +212,10 @@ class _Texts:
         if len(self._tables) > 1:
             return ByteRows.concatenate(self._tables)
         return self._tables[0] if self._tables else empty_rows(0)
+
+
+def _mark_incomplete(groups: Int64s, is_incomplete: npt.NDArray[np.bool_]) -> None:
+    groups[ROLE, is_incomplete], groups[DATA, is_incomplete], groups[IS_CITED, is_incomplete] = col.INCOMPLETE, -1, 0
 
 
 def _new_groups(rows: npt.NDArray[np.integer], role: int) -> Int64s:

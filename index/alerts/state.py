@@ -30,14 +30,14 @@ from tocsin.index.segments.shards import id_hashes
 from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
 from tocsin.schemas.errors import TocsinError
 
-_STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED, at.LATE, at.UNRELATED]
+_STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED, at.LATE, at.UNRELATED, at.IGNORED]
 _ARRAYS = {"counters", "rules", "entries", "arena", "definitions"}
 _NO_ORIGIN = "", NO_PARTITION, -1, None
 _definitions_decoder = msgspec.msgpack.Decoder(tuple[list[Definition | None], list[int], list[int]])
 
 
 class Totals(NamedTuple):
-    """The suppressed matches, evicted entries, late events, and runs that an unrelated event ended.
+    """The suppressed matches, evicted entries, late events, runs that an unrelated event ended, and ignored matches.
 
     Only differences are meaningful. ``late_before`` is the time that made the last late event late.
     """
@@ -47,6 +47,7 @@ class Totals(NamedTuple):
     late: int
     unrelated: int
     late_before: int
+    ignored: int
 
 
 class AlertState:
@@ -112,17 +113,21 @@ class AlertState:
     @property
     def totals(self) -> Totals:
         """What the policies have ignored."""
-        counted = self._tables.counters[[at.ALL_SUPPRESSED, at.ALL_LATE, at.ALL_UNRELATED, at.LATE_BEFORE]].tolist()
-        return Totals(counted[0], self._evicted, *counted[1:])
+        counted = [at.ALL_SUPPRESSED, at.ALL_LATE, at.ALL_UNRELATED, at.LATE_BEFORE, at.ALL_IGNORED]
+        suppressed, *others = self._tables.counters[counted].tolist()
+        return Totals(suppressed, self._evicted, *others)
 
-    def last_ignoring(self) -> tuple[Definition | None, Definition | None]:
-        """Return the subscriptions of the last late event and of the last run that an unrelated event ended."""
-        late, unrelated = self._tables.counters[[at.LATE_SLOT, at.UNRELATED_SLOT]]
-        return self._definitions[late], self._definitions[unrelated]
+    def last_ignoring(self) -> list[Definition | None]:
+        """Return the subscriptions of the last late event, run that an unrelated event ended, and ignored match."""
+        slots = self._tables.counters[[at.LATE_SLOT, at.UNRELATED_SLOT, at.IGNORED_SLOT]]
+        return [self._definitions[slot] for slot in slots]
 
     def all_statistics(self) -> tuple[list[Definition | None], at.Int64s]:
         """Return a copy of each slot's subscription, and a row with the numbers of a ``tocsin.AlertCount``."""
-        return list(self._definitions), self._tables.rules[: len(self._definitions), _STATISTICS]
+        rules = self._tables.rules[: len(self._definitions)]
+        rows, is_sum = rules[:, _STATISTICS], rules[:, at.KIND] == at.ADDS_AMOUNTS
+        rows[is_sum, -2], rows[~is_sum, -1] = 0, 0  # the last two share a column
+        return list(self._definitions), rows
 
     def incidents(self, ids: Iterable[bytes]) -> Iterator[OpenIncident]:
         """Yield the open runs and silences of some subscriptions, in any order."""
@@ -227,7 +232,7 @@ class AlertState:
         tables = self._tables
         return {
             "format": np.array([at.FORMAT], np.int64),
-            "counters": tables.counters,
+            "counters": tables.counters[: at.STORED_COUNTERS],
             "rules": tables.rules[: len(self._definitions)].ravel(),
             "entries": tables.entries[: self.keys].ravel(),
             "arena": tables.arena[: tables.counters[at.WORDS]],
@@ -264,7 +269,8 @@ class AlertState:
             raise _unknown_state(f"has version {version} of the rules, and this release knows up to {at.CURRENT_RULES}")
         state._definitions = [definition and _with_shared_policy(definition) for definition in definitions]
         state._slots = {found.id: slot for slot, found in enumerate(definitions) if found is not None}
-        state._tables = tables = allocate(rules.reshape(-1, at.RULE_COLUMNS).copy(), counters.copy())
+        counters = np.pad(counters, (0, at.COUNTERS - at.STORED_COUNTERS))
+        state._tables = tables = allocate(rules.reshape(-1, at.RULE_COLUMNS).copy(), counters)
         state._has_unstarted = True
         tables.entries[: state.keys] = entries.reshape(-1, at.ENTRY_COLUMNS)
         tables.arena[: len(arena)] = arena

@@ -134,7 +134,7 @@ def emit(group, entry, status, score, blob, tables):  # type: ignore[no-untyped-
     output, row, slot = tables.output, tables.counters[at.OUTPUTS], tables.entries[entry, at.SLOT]
     output[row, at.OUT_GROUP], output[row, at.OUT_SLOT], output[row, at.OUT_STATUS] = group, slot, status
     output[row, at.OUT_SCORE], output[row, at.OUT_BLOB] = score, blob
-    output[row, at.OUT_INCIDENT] = tables.entries[entry, at.INCIDENT]
+    output[row, at.OUT_INCIDENT], output[row, at.OUT_TOTAL] = tables.entries[entry, at.INCIDENT], NONE
     tables.counters[at.OUTPUTS] += 1
     tables.rules[slot, at.ALERTS] += 1
 

@@ -58,7 +58,7 @@ def upgrade_arrays(
     counters: Int64s, rules: Int64s, entries: Int64s, arena: Int64s, definitions: Sequence[Definition | None]
 ) -> tuple[Int64s, Int64s, Int64s, Int64s]:
     """Return the flat arrays of format 1 in the current layout. The state still has the rules of that release."""
-    counters = np.pad(counters, (0, at.COUNTERS - len(counters)))
+    counters = np.pad(counters, (0, at.STORED_COUNTERS - len(counters)))
     counters[[at.RULES, at.GRACE]] = at.FIRST_RULES, DEFAULT_GRACE
     rules = _upgrade_rules(rules.reshape(-1, _OLD_RULE_COLUMNS), definitions)
     entries = np.pad(entries.reshape(-1, _OLD_ENTRY_COLUMNS), ((0, 0), (0, at.ENTRY_COLUMNS - _OLD_ENTRY_COLUMNS)))

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import BLOB_HEADER, NONE
-from tocsin.index.alerts.storage import allocate_blob
+from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE
+from tocsin.index.alerts.storage import allocate_blob, is_blob_empty
 from tocsin.index.jit.kernel import inlined, kernel
 
 
@@ -47,6 +47,13 @@ def trim_window(blob, within, arena):  # type: ignore[no-untyped-def]
         arena[word] = arena[word + dropped]
     arena[blob + 1] = length - dropped
     return (length - dropped) // 2
+
+
+@inlined
+def newest_time(entry, tables):  # type: ignore[no-untyped-def]
+    """Return the time at which a window ends, or `NEVER` if it is empty. A sum's blob ends with that time too."""
+    blob = tables.entries[entry, at.BLOB]
+    return NEVER if is_blob_empty(entry, tables) else tables.arena[blob + BLOB_HEADER + tables.arena[blob + 1] - 1]
 
 
 @inlined

@@ -31,7 +31,12 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning
 from tocsin.schemas.records import Subscription
-from tocsin.schemas.validation.policy_warnings import describe_late_events, describe_object, describe_unrelated_ends
+from tocsin.schemas.validation.policy_warnings import (
+    describe_ignored_events,
+    describe_late_events,
+    describe_object,
+    describe_unrelated_ends,
+)
 from tocsin.schemas.values import SCORE_SCALE
 
 OBJECT_CHECKS = 100
@@ -150,11 +155,13 @@ class MatcherAlerts:
 
     def _check_ignored(self, before: Totals) -> None:
         if (after := self.state.totals) != before:
-            late, unrelated = self.state.last_ignoring()
+            late, unrelated, ignored = self.state.last_ignoring()
             if after.late > before.late:
                 self._warn("late", late, describe_late_events(after.late - before.late, after.late_before))
             if after.unrelated > before.unrelated:
                 self._warn("unrelated", unrelated, describe_unrelated_ends(after.unrelated - before.unrelated))
+            if after.ignored > before.ignored:
+                self._warn("ignored", ignored, describe_ignored_events(after.ignored - before.ignored))
 
     def _check_absent(self, block: EventBlock, matches: PolicyMatches) -> None:
         for name, row in matches.absent.items():
@@ -196,7 +203,7 @@ def _has_key_without(matches: PolicyMatches, name: str) -> bool:
 def _to_alerts(firings: Firings) -> Iterator[tuple[int, Alert]]:
     """Yield each alert with its cause."""
     times = firings.events.columns[col.TIME].tolist()
-    for cause, number, status, score, incident, event, key, reference, _ in firings.columns.T.tolist():
+    for cause, number, status, score, incident, event, key, reference, _, total in firings.columns.T.tolist():
         subscription = firings.subscriptions[number]
         alert = Alert(
             subscription.id.decode(),
@@ -207,6 +214,7 @@ def _to_alerts(firings: Firings) -> Iterator[tuple[int, Alert]]:
             _to_time(times[event]),
             format_incident(incident) if incident else None,
             _to_values(firings.references[reference]) if reference >= 0 else None,
+            msgspec.json.decode(firings.totals[total]) if total >= 0 else None,
         )
         yield cause, alert
 

@@ -61,6 +61,8 @@ class Alert(msgspec.Struct, JsonResult, frozen=True, eq=False, repr_omit_default
         it is not part of the alert's equality.
     reference
         With ``changed``: the attribute, with the values that the event was compared with.
+    total
+        With ``sum``: the total of the window. One that is not whole is the nearest float.
     """
 
     id: str
@@ -71,6 +73,7 @@ class Alert(msgspec.Struct, JsonResult, frozen=True, eq=False, repr_omit_default
     time: datetime
     incident: str | None = None
     reference: dict[str, list[Value | None]] | None = None
+    total: int | float | None = None
 
     def __eq__(self, other: object) -> bool:
         return self._compared() == other._compared() if isinstance(other, Alert) else NotImplemented
@@ -79,7 +82,7 @@ class Alert(msgspec.Struct, JsonResult, frozen=True, eq=False, repr_omit_default
         return hash(self._compared())
 
     def _compared(self) -> tuple[object, ...]:
-        return self.id, self.score, self.labels, self.key, self.status, self.time, self.reference
+        return self.id, self.score, self.labels, self.key, self.status, self.time, self.reference, self.total
 
 
 class Incident(msgspec.Struct, JsonResult, frozen=True):

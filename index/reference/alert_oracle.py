@@ -12,12 +12,14 @@ from fractions import Fraction
 from typing import Literal, NamedTuple
 
 from tocsin.index.reference.oracle import in_scope, match_subscription
+from tocsin.index.reference.oracle_sums import UNIT, add_amount, read_amount
 from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, AlertPolicy, LeastChange
 from tocsin.schemas.codecs.wire_expression import scope_digest
 from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.records import AlertStatus, Event, Subscription
 from tocsin.schemas.validation.policy_warnings import (
     compared_attributes,
+    describe_ignored_events,
     describe_late_events,
     describe_unrelated_ends,
 )
@@ -35,7 +37,8 @@ Key = tuple[frozenset[object], ...]
 class OracleAlert(NamedTuple):
     """A notification. ``points`` is a fixed-point score, and ``reference`` the values that ``changed`` compared with.
 
-    ``cited`` is the ``origin`` of the event that it cites, or None for an expected key without a match.
+    ``cited`` is the ``origin`` of the event that it cites, or None for an expected key without a match. ``total`` is
+    that of a sum's window.
     """
 
     id: str
@@ -44,6 +47,7 @@ class OracleAlert(NamedTuple):
     points: int
     cited: object
     reference: frozenset[object] | None = None
+    total: Fraction | None = None
 
 
 class OracleIncident(NamedTuple):
@@ -61,6 +65,7 @@ class _Entry:
     expires: float = -math.inf
     notified: int | None = None
     window: dict[object, int] = field(default_factory=dict)
+    amounts: dict[int, int] = field(default_factory=dict)
     run_start: int | None = None
     run_has_notified: bool = False
     reference: tuple[Value, ...] | None = None
@@ -83,6 +88,7 @@ class _Subscriber:
     late: int = 0
     late_before: int = 0
     unrelated: int = 0
+    ignored: int = 0
 
     def deadline(self, entry: _Entry) -> float:
         start = self.subscription.not_before
@@ -193,11 +199,16 @@ class AlertOracle:
         """Return how many events a subscription has ignored because they were late."""
         return self._subscribers[id_].late
 
+    def ignored_events(self, id_: str) -> int:
+        """Return how many matches a sum has ignored because they lack the key or an amount."""
+        return self._subscribers[id_].ignored
+
     def warnings(self, id_: str) -> list[str]:
-        """Describe a subscription's late events, and its runs that unrelated events have ended."""
+        """Describe a subscription's late and ignored events, and its runs that unrelated events have ended."""
         own = self._subscribers[id_]
         late = [describe_late_events(own.late, own.late_before)] if own.late else []
-        return late + ([describe_unrelated_ends(own.unrelated)] if own.unrelated else [])
+        ignored = [describe_ignored_events(own.ignored)] if own.ignored else []
+        return late + ignored + ([describe_unrelated_ends(own.unrelated)] if own.unrelated else [])
 
     def _apply(self, own: _Subscriber, event: Event, origin: object, time: int) -> Iterator[OracleAlert]:
         subscription, policy = own.subscription, own.policy
@@ -211,19 +222,27 @@ class AlertOracle:
             if self._end_run(own, key, event, time):
                 yield OracleAlert(subscription.id, "resolved", key, 0, origin)
             return
-        read = policy.distinct or policy.changed
+        read = policy.distinct or policy.changed or policy.sum
         values = event.attributes.get(read, ()) if read else ()
+        if policy.sum and not (all(key) and read_amount(values)):
+            own.ignored += 1
+            return
         if (read and not values) or (policy.by and not _is_one_number(values)):
             return
         entry = own.entries[key] = self._find(own, key) or _Entry()
         if (policy.on_change or policy.changed) and self._is_late(own, entry, time):
             return
+        if (policy.sum or policy.keep_window) and self._precedes_window(own, entry, time):
+            return
         alert = OracleAlert(subscription.id, "firing", key, points, origin)
         if policy.silence:
             yield from self._break_silence(own, entry, alert, time)
         elif _is_due(policy, entry, values, time) and not _cools_down(policy, entry, time):
-            yield alert if entry.reference is None else alert._replace(reference=value_set(entry.reference))
-            entry.notified, entry.run_has_notified, entry.window = time, True, {}
+            reference = None if entry.reference is None else value_set(entry.reference)
+            yield alert._replace(reference=reference, total=sum(entry.amounts.values()) * UNIT if policy.sum else None)
+            entry.notified, entry.run_has_notified = time, True
+            if not policy.keep_window:
+                entry.window, entry.amounts = {}, {}
             entry.reference = values if policy.changed else None
         self._touch(policy, entry, time)
 
@@ -256,6 +275,13 @@ class AlertOracle:
         """Return whether an event is late, and count it if so."""
         if is_late := time < entry.newest - self._grace:
             own.late, own.late_before = own.late + 1, int(entry.newest)
+        return is_late
+
+    def _precedes_window(self, own: _Subscriber, entry: _Entry, time: int) -> bool:
+        """Return whether an event is too old for its key's window, and count it as late if so."""
+        newest = max((*entry.window.values(), *entry.amounts), default=time)
+        if is_late := time <= newest - own.policy.within:
+            own.late, own.late_before = own.late + 1, newest
         return is_late
 
     def _touch(self, policy: AlertPolicy, entry: _Entry, time: int) -> None:
@@ -300,6 +326,9 @@ def _is_due(policy: AlertPolicy, entry: _Entry, values: tuple[Value, ...], time:
         start = max(window.values()) - policy.within
         entry.window = {value: seen for value, seen in window.items() if seen > start}
         return len(entry.window) >= policy.count
+    if policy.sum:
+        entry.amounts = add_amount(entry.amounts, time, read_amount(values), policy.within)
+        return sum(entry.amounts.values()) * UNIT > _decimal(policy.over)
     if policy.on_change:
         if entry.run_start is None:
             entry.run_start, entry.run_has_notified = time, False

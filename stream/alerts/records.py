@@ -116,6 +116,8 @@ def _details(firings: Firings) -> ByteRows:
         optional.append(Lookup(texts, np.where(has_incident, np.arange(firings.size), -1)))
     if len(firings.references):
         optional.append(Lookup(join(b',"reference":', firings.references), columns[field.REFERENCE]))
+    if len(firings.totals):
+        optional.append(Lookup(join(b',"total":', firings.totals), columns[field.TOTAL]))
     return join(b'{"key":', key, status, *optional, b"}")
 
 

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from datetime import datetime, timedelta
-from itertools import chain, islice
+from itertools import chain, islice, product
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +15,7 @@ import msgspec
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.json_result import JsonResult
-from tocsin.schemas.validation.policy_warnings import describe_unrelated_ends
+from tocsin.schemas.validation.policy_warnings import describe_ignored_events, describe_unrelated_ends
 from tocsin.stream.config.settings import Settings
 
 FILE = "match-counts.db"
@@ -31,6 +31,9 @@ BUSY_SECONDS = 10.0
 
 ALERT_TABLE = "alerts (id BLOB PRIMARY KEY, keys, alerts, suppressed, evicted, late, unrelated) WITHOUT ROWID"
 
+IGNORED_TABLE = "ignored (id BLOB PRIMARY KEY, ignored) WITHOUT ROWID"
+"""The counts of ignored matches that are not 0. Release 0.3.0 could not read another column of ``alerts``."""
+
 SCHEMA = f"""
     PRAGMA journal_mode = TRUNCATE;
     PRAGMA cache_size = -16384;
@@ -38,6 +41,7 @@ SCHEMA = f"""
         id BLOB PRIMARY KEY, matches INTEGER NOT NULL, millis INTEGER NOT NULL
     ) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS {ALERT_TABLE};
+    CREATE TABLE IF NOT EXISTS {IGNORED_TABLE};
 """
 """A write-ahead log would need shared memory, which network file systems lack."""
 
@@ -53,8 +57,8 @@ class MatchCount(msgspec.Struct, JsonResult, frozen=True):
 class AlertCount(msgspec.Struct, JsonResult, frozen=True):
     """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set.
 
-    ``late`` counts the events that it ignored, and ``unrelated`` the runs that were ended by an event which lacks an
-    attribute that the filter compares.
+    ``late`` counts the events that were too old, and ``unrelated`` the runs that were ended by an event which lacks an
+    attribute that the filter compares. ``ignored`` counts the matches that lacked the key or the amount of a sum.
     """
 
     id: str
@@ -64,9 +68,12 @@ class AlertCount(msgspec.Struct, JsonResult, frozen=True):
     evicted: int
     late: int = 0
     unrelated: int = 0
+    ignored: int = 0
 
     def warnings(self) -> list[str]:
         """Describe what is probably wrong with the policy."""
+        if self.ignored and not self.alerts + self.suppressed:  # some are expected, such as refunds
+            return [describe_ignored_events(self.ignored)]
         return [describe_unrelated_ends(self.unrelated)] if self.unrelated else []
 
 
@@ -74,12 +81,15 @@ def alert_counts(settings: Settings, ids: Iterable[str]) -> dict[str, AlertCount
     """Return the statistics of those subscriptions that have an alert policy. Otherwise like `match_counts`."""
     chunks = _chunks(id_.encode(errors="surrogatepass") for id_ in ids)
     with _reading(settings) as db:
-        if db is None or not db.execute("SELECT 1 FROM sqlite_master WHERE name = 'alerts'").fetchone():
+        if db is None or not _has_table(db, "alerts"):
             return None  # an earlier release has no such table
+        rows = "* FROM alerts"
+        if _has_table(db, "ignored"):
+            rows = "alerts.*, coalesce(ignored.ignored, 0) FROM alerts LEFT JOIN ignored USING (id)"
         return {
             id_.decode(): AlertCount(id_.decode(), *values)
             for chunk in chunks
-            for id_, *values in db.execute(f"SELECT * FROM alerts WHERE id IN ({_placeholders('?', chunk)})", chunk)
+            for id_, *values in db.execute(f"SELECT {rows} WHERE id IN ({_placeholders('?', chunk)})", chunk)
         }
 
 
@@ -127,11 +137,15 @@ class CountStore:
                 db.execute("BEGIN")
                 db.execute("DROP TABLE alerts")  # release 0.2.0 had fewer columns
                 db.execute(f"CREATE TABLE {ALERT_TABLE}")
-            for chunk in _chunks(removed or ()):
-                db.execute(f"DELETE FROM alerts WHERE id IN ({_placeholders('?', chunk)})", chunk)
+                db.execute("DELETE FROM ignored")
+            for chunk, table in product(_chunks(removed or ()), ("alerts", "ignored")):
+                db.execute(f"DELETE FROM {table} WHERE id IN ({_placeholders('?', chunk)})", chunk)
             for chunk in _chunks(counts):
                 values = _placeholders("(?, ?, ?, ?, ?, ?, ?)", chunk)
-                db.execute(f"REPLACE INTO alerts VALUES {values}", list(chain.from_iterable(chunk)))
+                db.execute(f"REPLACE INTO alerts VALUES {values}", [value for row in chunk for value in row[:7]])
+                if ignored := [(row[0], row[7]) for row in chunk if row[7]]:
+                    values = _placeholders("(?, ?)", ignored)
+                    db.execute(f"REPLACE INTO ignored VALUES {values}", list(chain.from_iterable(ignored)))
 
     def ids_after(self, last: bytes, limit: int) -> list[bytes]:
         """Return the first ``limit`` ids that are greater than ``last``."""
@@ -178,6 +192,10 @@ def _reading(settings: Settings) -> Iterator[sqlite3.Connection | None]:
         with closing(sqlite3.connect(f"{file.as_uri()}?mode=rw", BUSY_SECONDS, uri=True)) as db:
             _check_format(db, file)
             yield db
+
+
+def _has_table(db: sqlite3.Connection, name: str) -> bool:
+    return db.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchone() is not None
 
 
 def _check_format(db: sqlite3.Connection, file: Path) -> None:

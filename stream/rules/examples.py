@@ -35,10 +35,11 @@ class Example(NamedTuple):
 
 
 class ExpectedAlert(NamedTuple):
-    """An alert's status, and its key unless any will do."""
+    """An alert's status, and its key and total unless any will do."""
 
     status: AlertStatus
     key: Key | None = None
+    total: float | None = None
 
 
 class Step(NamedTuple):
@@ -142,15 +143,17 @@ class ExampleReader:
 
     def _alert(self, given: Any, place: Place, per: tuple[str, ...]) -> ExpectedAlert:
         fields: Any = {"status": given} if isinstance(given, str) else given
-        check_fields(fields, "an alert", ("status", "key"), place)
+        check_fields(fields, "an alert", ("status", "key", "total"), place)
         if (status := fields.get("status")) not in STATUSES:
             raise RuleError(place.error(f"the status is {describe_value(status)}; use one of: {', '.join(STATUSES)}"))
+        if (total := fields.get("total")) is not None and type(total) not in (int, float):
+            raise RuleError(place.error(f"the total is {describe_value(total)}; use a number"))
         if (key := fields.get("key")) is None:
-            return ExpectedAlert(status)
+            return ExpectedAlert(status, None, total)
         if not isinstance(key, dict) or key.keys() != set(per):
             raise RuleError(place.error(f"a key must have exactly the attributes in per: {', '.join(per) or 'none'}"))
         values = self._event({str(n): key[name] for n, name in enumerate(per)}, place, 0).attributes
-        return ExpectedAlert(status, tuple(value_set(values.get(str(n), ())) for n in range(len(per))))
+        return ExpectedAlert(status, tuple(value_set(values.get(str(n), ())) for n in range(len(per))), total)
 
 
 def check_fields(given: Any, subject: str, known: Collection[str], place: Place) -> None:

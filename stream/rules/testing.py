@@ -44,22 +44,29 @@ def _run_sequence(subscription: Subscription, rule: Rule, grace: int) -> Iterato
     oracle.start_deadlines(rule.examples.start)
     for step in rule.examples.sequence:
         alerts = oracle.advance(step.time) + ([] if step.event is None else oracle.process(step.event))
-        if not _agree(step.alerts, alerts):
-            found = [ExpectedAlert(alert.status, alert.key) for alert in alerts]
+        if not _agree(step.alerts, found := list(map(_to_expected, alerts))):
             message = f"expected {_describe_alerts(step.alerts, per)}, but got {_describe_alerts(found, per)}"
             yield step.place.error(message, *_explain_step(subscription, step, oracle))
-        if step.event is not None and not subscription.alert.on_change:
+        if step.event is not None and not (subscription.alert.on_change or subscription.alert.sum):
             absent = [name for name in per if name not in step.event.attributes]
             if absent and match_subscription(subscription, step.event) is not None:
                 yield step.place.warning(describe_shared_key(absent[0]))
     yield from map(rule.place.at("sequence").warning, oracle.warnings(subscription.id))
 
 
-def _agree(expected: Sequence[ExpectedAlert], alerts: Sequence[OracleAlert]) -> bool:
+def _to_expected(alert: OracleAlert) -> ExpectedAlert:
+    """Convert an alert. As in a file, a total that is not whole is the nearest float."""
+    if (total := alert.total) is None:
+        return ExpectedAlert(alert.status, alert.key)
+    return ExpectedAlert(alert.status, alert.key, int(total) if total.denominator == 1 else float(total))
+
+
+def _agree(expected: Sequence[ExpectedAlert], alerts: Sequence[ExpectedAlert]) -> bool:
     """Return whether the alerts are the expected ones, in any order."""
-    left = [ExpectedAlert(alert.status, alert.key) for alert in alerts]
+    left = list(alerts)
     for wanted in sorted(expected, key=lambda one: one.key is None):  # those with a key choose first
-        if (found := next((one for one in left if wanted in (one, ExpectedAlert(one.status))), None)) is None:
+        fitting = (one for one in left if all(part in (None, own) for part, own in zip(wanted, one, strict=True)))
+        if (found := next(fitting, None)) is None:
             return False
         left.remove(found)
     return not left
@@ -98,7 +105,12 @@ def _reads_age(subscription: Subscription) -> bool:
 
 
 def _describe_alerts(alerts: Iterable[ExpectedAlert], per: Sequence[str]) -> str:
-    return ", ".join(f"{alert.status}{_describe_key(alert.key, per)}" for alert in alerts) or "no alert"
+    texts = (f"{status}{_describe_key(key, per)}{_describe_total(total)}" for status, key, total in alerts)
+    return ", ".join(texts) or "no alert"
+
+
+def _describe_total(total: float | None) -> str:
+    return "" if total is None else f" with the total {total}"
 
 
 def _describe_key(key: Key | None, per: Sequence[str]) -> str:

@@ -80,7 +80,7 @@ def find_policy_problems(subscription: Subscription, events: Sequence[Event]) ->
     """Return the attributes of a policy that are objects or that no event has, and the problems of ``until``."""
     if (policy := subscription.alert) is None:
         return []
-    names = list(filter(None, (*policy.per, policy.distinct, policy.changed)))
+    names = policy.attributes
     until = until_subscription(subscription)
     tests = (*map(Exists, names), *(() if until is None else (until.expression,)))
     return [*_find_objects(names, events), *find_attribute_problems(And(tests), events)]

@@ -67,8 +67,8 @@ _patch_decoder = msgspec.json.Decoder(SubscriptionPatch)
 class AlertActivity(msgspec.Struct):
     """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set.
 
-    ``late`` counts the events that it ignored, and ``unrelated`` the runs that were ended by an event which lacks an
-    attribute that the filter compares.
+    ``late`` counts the events that were too old, and ``unrelated`` the runs that were ended by an event which lacks an
+    attribute that the filter compares. ``ignored`` counts the matches that lacked the key or the amount of a sum.
     """
 
     keys: int = 0
@@ -77,6 +77,7 @@ class AlertActivity(msgspec.Struct):
     evicted: int = 0
     late: int = 0
     unrelated: int = 0
+    ignored: int = 0
 
 
 class Activity(msgspec.Struct):

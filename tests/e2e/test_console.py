@@ -124,6 +124,25 @@ def test_a_subscription_is_saved_notified_explained_and_deleted_with_all_text_sh
     expect(entry).to_have_count(0)
 
 
+@pytest.mark.exhaustive
+def test_a_sum_is_entered_and_its_alerts_show_the_total(page, api):
+    page.goto(api.url)
+    page.fill("#filter", "fare exists")
+    page.click("#policy summary")
+    for name, value in {"sum": "fare", "over": "0.30", "within": "1h"}.items():
+        page.fill(f"#policy [name={name}]", value)
+    page.get_by_label("Keep window").check()
+    page.fill("#id", "fares")
+    page.click("#save")
+    entry = page.locator("#subscriptions li", has_text="fares")
+    expect(entry.locator(".pill")).to_have_text("alert: within 1h, sum fare, over 0.3, keep_window")
+    expect(page.locator("#live-state")).to_contain_text("live")
+    for fare in (0.1, -1, 0.25):
+        api("POST", "/api/events?key=one-partition", {"fare": fare})
+    expect(page.locator(f"{NEW} td:has(.pill)")).to_contain_text(", total 0.35")
+    expect(entry).to_contain_text("1 without a key or an amount")
+
+
 def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_status_and_key(page, api, live):
     page.goto(api.url)
     page.fill("#filter", "late > 80")

@@ -52,6 +52,11 @@ def test_a_name_that_is_probably_no_attribute_gets_a_warning(name, is_suspect):
             ({"changed": "v", "by": by}, {"changed": "v", "by": form})
             for by, form in [("5.0", 5), (0.5, 0.5), (-5, "-5"), ("+05", "+5"), ("10.0%", "10%"), (1e-7, 1e-7)]
         ),
+        *(
+            ({"sum": "v", "over": over, "within": "1h"}, {"within": "1h", "sum": "v", "over": form})
+            for over, form in [(1e3, 1000), ("0.30", 0.3), (2**53 + 1, 2**53 + 1), (1e-18, 1e-18), (1e18, 10**18)]
+        ),
+        ({"count": 2, "within": "1h", "keep_window": False}, {"count": 2, "within": "1h"}),
         ({"silence": "1m", "expect": True}, {"silence": "1m", "expect": True}),
         ({"silence": "1m", "expect": False}, {"silence": "1m"}),
         (
@@ -149,6 +154,18 @@ def test_a_paused_subscription_survives_json():
         ({"count": 2}, "alert.combination", "count needs within"),
         ({"within": "1m"}, "alert.combination", "within needs count"),
         ({"distinct": "a", "cooldown": "1m"}, "alert.combination", "distinct needs count"),
+        ({"sum": "v", "within": "1m"}, "alert.combination", "sum needs over"),
+        ({"sum": "v", "over": 1}, "alert.combination", "sum needs within"),
+        ({"over": 1, "cooldown": "1m"}, "alert.combination", "over needs sum"),
+        ({"keep_window": True, "cooldown": "1m"}, "alert.combination", "keep_window needs count or sum"),
+        ({"keep_window": 1}, "alert.option", "true or false"),
+        ({"sum": ["v"]}, "alert.option", "the name of an attribute"),
+        *(({"over": over}, "alert.option", "above 0") for over in (0, -1, "5%", "1,000", True, 10**18 + 1, "1e999")),
+        *(({"over": over}, "alert.option", "at most 15 digits") for over in (1e-19, "1.00000000000000001")),
+        *(
+            ({"sum": "v", "over": 1, "within": "1m", name: value}, "alert.combination", f"combined with {name}")
+            for name, value in {"count": 2, "distinct": "a", "on_change": True, "silence": "1m", "changed": "a"}.items()
+        ),
         ({"on_change": True}, "alert.combination", "on_change needs per"),
         ({"on_change": "yes", "per": ["a"]}, "alert.option", "true or false"),
         ({"for": "1m", "cooldown": "1m"}, "alert.combination", "for needs on_change"),

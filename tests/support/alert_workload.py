@@ -2,6 +2,7 @@
 
 import json
 from collections import defaultdict
+from fractions import Fraction
 
 from tocsin.index.reference.alert_oracle import OracleAlert, value_set
 from tocsin.schemas.codecs.json_codec import decode_subscription
@@ -17,7 +18,19 @@ def random_policy(rng, attributes=("k", "j")):
         return f"{rng.choice([1, 3, 10])}m"
 
     kind = rng.choice(
-        ["cooldown", "count", "distinct", "on_change", "on_change", "until", "silence", "silence", "changed"]
+        [
+            "cooldown",
+            "count",
+            "distinct",
+            "on_change",
+            "on_change",
+            "until",
+            "silence",
+            "silence",
+            "changed",
+            "sum",
+            "sum",
+        ]
     )
     policy = {"per": rng.sample(attributes, rng.randint(kind == "on_change", len(attributes)))}
     if kind == "silence":
@@ -29,8 +42,12 @@ def random_policy(rng, attributes=("k", "j")):
     elif kind == "changed":
         by = rng.choice([None, None, 1, 0.1, "+1", "-2", "10%", "+10%", "-10%"])
         policy |= {"changed": rng.choice(["n", "n" if by else "v"]), "by": by}
+    elif kind == "sum":
+        policy |= {"sum": "n", "over": rng.choice([0.3, 10, 21.1, 40]), "within": duration()}
     elif kind != "cooldown":
         policy |= {"count": rng.randint(1, 6), "within": duration(), "distinct": "v" if kind == "distinct" else None}
+    if "within" in policy:
+        policy["keep_window"] = rng.random() < 0.5
     return vary_policy(rng, policy)
 
 
@@ -80,12 +97,17 @@ def as_oracle_key(key):
     return tuple(value_set(values) for _, values in sorted(key.items()))
 
 
+def as_oracle_total(total):
+    """Convert a total, which must be whole or have at most 15 digits."""
+    return total and Fraction(repr(total))
+
+
 def as_oracle_alert(notification):
     """Convert a notification as JSON. It cites a partition and an offset."""
     alert, event = notification["alert"], notification["event"]
     cited = None if event["partition"] < 0 else (event["partition"], event["offset"])
     reference = as_oracle_key(alert["reference"])[0] if "reference" in alert else None
-    points = round(notification["score"] * SCORE_SCALE)
+    points, total = round(notification["score"] * SCORE_SCALE), as_oracle_total(alert.get("total"))
     return OracleAlert(
-        notification["subscription"], alert["status"], as_oracle_key(alert["key"]), points, cited, reference
+        notification["subscription"], alert["status"], as_oracle_key(alert["key"]), points, cited, reference, total
     )

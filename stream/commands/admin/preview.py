@@ -75,6 +75,9 @@ def preview(
     by: policy_options.ByOption = None,
     expect: policy_options.ExpectOption = None,
     scope: ScopeOption = None,
+    sum_: policy_options.SumOption = None,
+    over: policy_options.OverOption = None,
+    keep_window: policy_options.KeepWindowOption = False,
 ) -> None:
     """Run a filter over the latest events, or a random sample of a file, without subscribing. Needs no job.
 
@@ -95,7 +98,7 @@ def preview(
     policy = policy_options.read_policy(
         alert, per=per, cooldown=cooldown, count=count, within=within, distinct=distinct, on_change=on_change,
         for_=for_, silence=silence, resolved=resolved, epoch=epoch, until=until, repeat=repeat, changed=changed,
-        by=by, expect=expect,
+        by=by, expect=expect, sum_=sum_, over=over, keep_window=keep_window,
     )  # fmt: skip
     subscription = parse_subscription(read_argument(filter_), settings, mode, threshold, policy, read_scope(scope))
     if subscription.alert is not None and events_file is not None:

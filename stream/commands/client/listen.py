@@ -167,7 +167,7 @@ def _describe_alert(alert: AlertDetails) -> str:
     from tocsin.stream.client.streams import format_alert, format_key
 
     reference = f", was {format_key(alert.reference)}" if alert.reference else ""
-    return format_alert(alert) + reference
+    return format_alert(alert) + reference + (f", total {alert.total}" if alert.total else "")
 
 
 def _show_table(notifications: Iterator[list[bytes]], chosen: NotificationFilter) -> None:

@@ -93,6 +93,9 @@ def subscribe(
     expect: policy_options.ExpectOption = None,
     paused: Annotated[bool, typer.Option("--paused", help="Keep it listed, but let it match nothing.")] = False,
     scope: ScopeOption = None,
+    sum_: policy_options.SumOption = None,
+    over: policy_options.OverOption = None,
+    keep_window: policy_options.KeepWindowOption = False,
 ) -> None:
     """Add a subscription, or replace the one with the same id.
 
@@ -125,7 +128,7 @@ def subscribe(
     policy = policy_options.read_policy(
         alert, per=per, cooldown=cooldown, count=count, within=within, distinct=distinct, on_change=on_change,
         for_=for_, silence=silence, resolved=resolved, epoch=epoch, until=until, repeat=repeat, changed=changed,
-        by=by, expect=expect,
+        by=by, expect=expect, sum_=sum_, over=over, keep_window=keep_window,
     )  # fmt: skip
     value = _encode_validated(settings, id_, policy_options.with_policy(members, policy), term_weights)
     from tocsin.stream.commands.support.kafka import open_client

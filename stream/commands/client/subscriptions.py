@@ -82,8 +82,8 @@ def subscriptions_get(
     """Show the subscription that the job has accepted for an id, with its filter as text and its match count.
 
     For an alert policy it also shows the keys in memory, the alerts, the suppressed matches, the evicted keys, the late
-    events and the runs that unrelated events ended. The counts are approximate, and are read from job.checkpoint_dir.
-    The exit code is 1 if there is no such subscription.
+    events, the runs that unrelated events ended, and the matches that a sum ignored. The counts are approximate, and
+    are read from job.checkpoint_dir. The exit code is 1 if there is no such subscription.
     """
     settings = load(context, config, overrides)
     from tocsin.stream.commands.support.kafka import open_client

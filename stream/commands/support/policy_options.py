@@ -23,7 +23,12 @@ CooldownOption = Annotated[
     str | None, _option("--cooldown", "DURATION", "Minimum time between alerts: 30s, 1h30m, 7d, 1w or forever.")
 ]
 CountOption = Annotated[int | None, _option("--count", "N", "Require this many matches in the window --within.")]
-WithinOption = Annotated[str | None, _option("--within", "DURATION", "Length of the sliding window of --count.")]
+WithinOption = Annotated[str | None, _option("--within", "DURATION", "Length of the window of --count or --sum.")]
+SumOption = Annotated[str | None, _option("--sum", "ATTRIBUTE", "Add up this attribute in the window --within.")]
+OverOption = Annotated[str | None, _option("--over", "AMOUNT", "With --sum, the limit that the total must exceed.")]
+KeepWindowOption = Annotated[
+    bool, _option("--keep-window", None, "With --count or --sum, do not empty the window after an alert.")
+]
 DistinctOption = Annotated[
     str | None, _option("--distinct", "ATTRIBUTE", "Make --count count this attribute's different values.")
 ]

@@ -133,9 +133,10 @@ function createRow(notification) {
   return Object.assign(row, { tabIndex: -1, onclick: () => explain(row, notification) });
 }
 
-/** An alert's status, its key or else its event, and the value before a change. */
-function describeAlert({ status, key, reference }, source) {
-  return [element(`span.pill.${TONES[status]}`, status), " ", formatKey(key) || source, reference && `, was ${formatKey(reference)}`];
+/** An alert's status, its key or else its event, and the value before a change or the total of a sum. */
+function describeAlert({ status, key, reference, total }, source) {
+  const detail = reference ? `, was ${formatKey(reference)}` : total && `, total ${JSON.stringify(total)}`;
+  return [element(`span.pill.${TONES[status]}`, status), " ", formatKey(key) || source, detail];
 }
 
 /** The whole list is one stop for the Tab key. */

@@ -5,21 +5,19 @@ import json
 import random
 import re
 from collections import Counter
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
 from tests.support.alert_workload import (
-    MINUTE,
-    as_oracle_key,
-    as_record,
     random_event,
     random_filter,
     random_policy,
     random_scope,
     vary_policy,
 )
+from tests.support.index.alert_pair import Both, at, check_timeline, find_timelines
 from tests.support.index.golden import DATA, SAVED_PREFIX, START
 from tocsin import Alert, Incident, Match, Matcher, TocsinError, ValidationError
 from tocsin.index.alerts.steady_runs import MIN_MEMBERS
@@ -27,13 +25,10 @@ from tocsin.index.engines import engine_named
 from tocsin.index.indexing.compaction import stats_of
 from tocsin.index.indexing.merge import merge
 from tocsin.index.indexing.merge_policy import plan_forced_merge
-from tocsin.index.reference.alert_oracle import AlertOracle, OracleAlert
 from tocsin.index.segments.manifest import latest
-from tocsin.schemas.codecs.json_codec import decode_event
-from tocsin.schemas.values import SCORE_SCALE
 
 PAGE = (Path(__file__).parents[3] / "docs" / "alerts.md").read_text()
-TIMELINES = re.findall(r"^```json\n(.*)\n```\n\n\| Time .*\n.*\n((?:\|.*\n)+)", PAGE, re.MULTILINE)
+TIMELINES = find_timelines(PAGE)
 
 # Numbers are minutes and letters are keys. "!" marks an event that does not match, ":x" is the value of the attribute
 # v, and "@" moves the clock. The results are firing (F), silent (S), resolved (R) or nothing (-).
@@ -42,6 +37,15 @@ EXAMPLES = [
     ('{"count": 3, "within": "5m"}', "0 4 5 8 9", "- - - F -"),
     ('{"count": 3, "within": "5m", "distinct": "v"}', "0:x 1:x 2:y 3 4:z", "- - - - F"),
     ('{"count": 2, "within": "5m", "cooldown": "10m"}', "0 1 2 3 10 11", "- F - - - F"),
+    ('{"count": 3, "within": "1h"}', "1 2 3 4 5 6 7 8 9", "- - F - - F - - F"),
+    ('{"count": 3, "within": "1h", "keep_window": true}', "1 2 3 4 5 6 7 8 9", "- - F F F F F F F"),
+    ('{"count": 2, "within": "5m", "keep_window": true}', "10 11 6 7 16", "- F - F -"),
+    ('{"count": 2, "within": "5m", "keep_window": true, "cooldown": "2m"}', "0 1 2 3 9", "- F - F -"),
+    ('{"count": 2, "within": "5m", "keep_window": true, "distinct": "v"}', "0:x 1:y 2:y 5:y", "- F F -"),
+    ('{"sum": "v", "over": 10, "within": "5m"}', "0:6 4:4 5:6 6:1 7:10 8:1", "- - - F - F"),
+    ('{"sum": "v", "over": 10, "within": "5m", "keep_window": true}', "10:11 11:0 11:x 5:99 6:1", "F - - - F"),
+    ('{"sum": "v", "over": 10, "within": "5m", "cooldown": "3m"}', "0:11 1:11 3:1 6:1", "F - F -"),
+    ('{"per": "k", "sum": "v", "over": 10, "within": "5m"}', "0:11 a0:6 b1:6 a2:6", "- - - F"),
     ('{"on_change": true, "until": "v < 80", "resolved": true}', "0 !1:89 !2 3 !4:70 5", "F - - - R F"),
     ('{"on_change": true, "until": "v < 80", "for": "2m"}', "0 !1 2", "- - F"),
     ('{"per": "k", "on_change": true, "resolved": true}', "a0 a1 !b2 !a3 a4", "F - - R F"),
@@ -60,55 +64,7 @@ EXAMPLES = [
     ('{"changed": "v", "cooldown": "3m"}', "0:10 1:12 2:15 3:15 4:15", "- F - - F"),
     ('{"silence": "5m", "resolved": true}', "@1000 0 20 21 40", "- - SR - SR"),
 ]
-pytestmark = pytest.mark.filterwarnings("ignore:.*(late event|can end a run|ended by an event)")
-EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-
-
-def at(minutes):
-    return EPOCH + timedelta(minutes=minutes)
-
-
-class Both:
-    """A matcher and the oracle. Every call asserts that they agree."""
-
-    def __init__(self, engine="block"):
-        self.matcher, self.oracle = Matcher(engine), AlertOracle()
-
-    def put(self, id_, fields):
-        self.matcher.add_many({id_: fields})
-        self.oracle.put(as_record(id_, fields))
-
-    def remove(self, id_):
-        self.matcher.remove(id_)
-        self.oracle.remove(id_)
-
-    def notify(self, events, minutes):
-        found = self.matcher.notify(events, map(at, minutes), top=1)
-        for event, minute, results in zip(events, minutes, found, strict=True):
-            wanted = self.oracle.process(decode_event(json.dumps(event).encode(), round(minute * MINUTE)), at(minute))
-            alerts = [alert for alert in results if isinstance(alert, Alert)]
-            assert list(map(plain, alerts, wanted)) == wanted
-            assert len(alerts) == len(wanted)
-        return [result for results in found for result in results]
-
-    def advance(self, minute):
-        found = self.matcher.advance(at(minute))
-        wanted = {(alert.id, alert.key): alert for alert in self.oracle.advance(minute * MINUTE)}
-        assert {plain(alert, wanted[alert.id, as_oracle_key(alert.key)]) for alert in found} == set(wanted.values())
-        assert len(found) == len(wanted)
-        return found
-
-    def firing(self):
-        found = self.matcher.firing()
-        listed = Counter((one.id, one.status, as_oracle_key(one.key), one.since) for one in found)
-        assert listed == Counter((*one[:3], at(one.since / MINUTE)) for one in self.oracle.firing())
-        return found
-
-
-def plain(alert, wanted):
-    """Convert an alert to the oracle's form, in which an expected key cites nothing."""
-    points, reference = round(alert.score * SCORE_SCALE), alert.reference and as_oracle_key(alert.reference)[0]
-    return OracleAlert(alert.id, alert.status, as_oracle_key(alert.key), points, wanted.cited and alert.time, reference)
+pytestmark = pytest.mark.filterwarnings("ignore:.*(late event|can end a run|ended by an event|a sum ignored)")
 
 
 def play(both, steps):
@@ -127,19 +83,9 @@ def with_policy(policy, **fields):
     return both
 
 
-def test_every_timeline_of_the_page_is_tested():
-    assert len(TIMELINES) == PAGE.count("| Time |") > 0
-
-
 @pytest.mark.parametrize(("subscription", "table"), TIMELINES, ids=range(len(TIMELINES)))
 def test_a_timeline_of_the_page(subscription, table):
-    both = Both()
-    both.put("s", json.loads(subscription))
-    for row in table.splitlines():
-        time, event, shown = (cell.strip(" `") for cell in row.split("|")[1:4])
-        minute = int(time[:2]) * 60 + int(time[3:])
-        alerts = both.advance(minute) if event == "no event" else both.notify([json.loads(event)], [minute])
-        assert [alert.status for alert in alerts] == shown.split(), row
+    check_timeline(subscription, table)
 
 
 @pytest.mark.parametrize(("policy", "steps", "results"), EXAMPLES)
@@ -264,8 +210,8 @@ def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
         assert all(incidents[one.incident] == (one.id, one.key) for one in both.firing() if one.status != "pending")
     assert statuses["firing"] > 50
     subscriptions, rows = both.matcher._alerts.state.all_statistics()
-    late = {one.id.decode(): row[4] for one, row in zip(subscriptions, rows.tolist(), strict=True) if one}
-    assert late == {id_: both.oracle.late_events(id_) for id_ in late}
+    left_out = {one.id.decode(): (row[4], row[6]) for one, row in zip(subscriptions, rows.tolist(), strict=True) if one}
+    assert left_out == {id_: (both.oracle.late_events(id_), both.oracle.ignored_events(id_)) for id_ in left_out}
 
 
 def test_events_with_very_many_runs_agree_with_the_oracle():
@@ -337,6 +283,7 @@ def test_what_is_firing_is_listed_by_id_and_label_with_the_incident_of_its_alert
         (RUN, [{"k": 1, "x": 1}, {"k": 1, "x": 0}], [600, 0], "1 late event.*1970-01-01T10:00:00.*'s'"),
         (RUN, [{"k": 1, "x": 1}, {"k": 1, "memory": 4}], [0, 0], "lacks an attribute.*until"),
         ({"per": "k", "cooldown": "1m"}, [{"k": {"name": "a"}, "x": 1}], [0], "is an object.*'k.name'"),
+        ({"per": "k", "sum": "v", "over": 1, "within": "1m"}, [{"v": 1, "x": 1}], [0], "a sum ignored 1 match .*'s'"),
         ({"changed": "k"}, [{"k": {"name": "a"}, "x": 1}], [0], "is an object.*'k.name'"),
     ],
 )

@@ -137,7 +137,7 @@ def test_removed_subscriptions_and_expired_keys_free_their_memory():
 @pytest.mark.parametrize("seed", range(3))
 def test_neither_batching_nor_a_snapshot_changes_the_alerts_or_evictions(seed):
     rng = random.Random(seed)
-    policies = {b"%d" % n: policy for n in range(30) if "changed" not in (policy := random_policy(rng))}
+    policies = {b"%d" % n: policy for n in range(30) if not {"changed", "sum"} & set(policy := random_policy(rng))}
     policies = {id_: policy | {"distinct": None} for id_, policy in policies.items()}
     whole, pieces = state_of(policies, 40_000), state_of(policies, 40_000)
     for minute in range(0, 400, 10):

@@ -62,7 +62,8 @@ def test_an_empty_text_in_a_key_is_not_shown_as_absent():
     assert format_alert(alert) == 'firing a="" b=(absent) c=true,null,1.5,x'
 
 
-def test_listen_shows_the_reference():
+def test_listen_shows_the_reference_and_the_total():
+    assert _describe_alert(AlertDetails({}, "firing", total=1000.5)) == "firing, total 1000.5"
     assert _describe_alert(AlertDetails({}, "firing", reference={"price": [100]})) == "firing, was price=100"
 
 

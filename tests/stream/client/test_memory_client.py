@@ -80,6 +80,15 @@ def test_the_clock_moves_only_when_told_and_ends_cooldowns_and_waits():
         client.advance(START)
 
 
+def test_a_sum_has_its_total_and_counts_the_matches_that_it_ignores():
+    client = MemoryClient()
+    client.subscribe("spend", "amount exists", alert={"sum": "amount", "over": 0.25, "within": "1h"})
+    with pytest.warns(RuntimeWarning, match="a sum ignored 1 match"):
+        client.publish_many([{"amount": amount} for amount in (0.1, -1, 0.2)])
+    assert [one.alert.total for one in client.notifications(from_beginning=True, timeout=0)] == [0.3]
+    assert client.alert_count("spend") == tocsin.AlertCount("spend", 1, 1, 1, 0, ignored=1)
+
+
 def test_the_settings_of_the_job_apply():
     client = MemoryClient(
         settings={"job.top": 1, "job.include_event": True, "job.alert_hide_unmatched": True, "topics.outputs": "own"}

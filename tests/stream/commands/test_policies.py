@@ -48,6 +48,10 @@ NO_BROKER = "--set=kafka.bootstrap_servers=127.0.0.1:1"
         ('a=1 --per h --silence 1w --expect [{"h":7}]', {"per": ["h"], "silence": "1w", "expect": [{"h": 7}]}),
         (PATTERN.replace(" ", ""), {"cooldown": "1m"}),
         ('{"event_pattern":{"a":[1]},"alert":null} --cooldown 1m', {"cooldown": "1m"}),
+        (
+            "a=1 --sum amount --over 0.30 --within 1d --keep-window",
+            {"within": "1d", "sum": "amount", "over": 0.3, "keep_window": True},
+        ),
     ],
 )
 def test_subscribe_takes_a_policy_as_options_or_json(tocsin, arguments, policy):
@@ -107,8 +111,8 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         assert [one.alert for one in client.subscriptions()] == [HOT, None]
         assert client.replace(client.subscriptions()).unchanged == 2
         (checkpoint := Path(job.settings.job.checkpoint_dir)).mkdir(exist_ok=True)
-        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4, 5, 6)], None)
-        counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4, "late": 5, "unrelated": 6}
+        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4, 5, 6, 7)], None)
+        counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4, "late": 5, "unrelated": 6, "ignored": 7}
         assert (client.alert_count("hot"), client.alert_count("plain")) == (library.AlertCount("hot", **counts), None)
         assert (counts | {"alert": HOT, "paused": True}).items() <= json.loads(
             run("subscriptions", "get", "hot").stdout
@@ -201,6 +205,8 @@ def test_a_preview_warns_of_late_events_unrelated_events_and_names_without_value
     late, unrelated = found.alerts.warnings
     assert (found.matches, found.alerts.firing, found.problems) == (1, 1, [])
     assert (late.startswith("1 late event"), "the option until" in unrelated) == (True, True)
+    found = report({"sum": "cost", "over": 1, "within": "1h"}, *timed)
+    assert (found.alerts.warnings[0][:21], found.problems[0].attribute) == ("a sum ignored 1 match", "cost")
     found = report({"per": ["host", "zone"], "on_change": True, "until": "lod < 80"}, *timed)
     assert [(one.attribute, one.kind) for one in found.problems] == [
         ("host", "misread"), ("zone", "absent"), ("lod", "absent"),

@@ -106,6 +106,7 @@ def test_a_text_that_is_invalid_or_ambiguous_is_rejected_at_its_line(read, text,
 
 
 POLICY = "filter: a = 1", "alert: {per: k, cooldown: 5m}", "sequence:"
+SUM = "filter: a exists", "alert: {per: k, sum: a, over: 0.25, within: 5m, keep_window: true}", "sequence:"
 
 
 @pytest.mark.parametrize(
@@ -149,6 +150,11 @@ POLICY = "filter: a = 1", "alert: {per: k, cooldown: 5m}", "sequence:"
             rule(*POLICY, "- {at: 0, event: {a: 1, k: 1}, alerts: [{status: firing, key: {k: '1'}}]}"),
             'expected firing for {"k": "1"}, but got firing for {"k": 1}',
         ),
+        (rule(*SUM, "- {at: 0, alerts: [{status: firing, total: x}]}"), "the total is 'x'; use a number"),
+        (
+            rule(*SUM, "- {at: 0, event: {a: 0.3, k: 1}, alerts: [{status: firing, total: 3}]}"),
+            'expected firing with the total 3, but got firing for {"k": 1} with the total 0.3',
+        ),
         ('rules:\n- {id: "a\\e[2J", filter: "a ="}', "error: a\\x1b[2J: expected"),
     ],
 )
@@ -165,6 +171,7 @@ def test_an_error_is_reported_with_its_line_and_id(run, text, expected):
         (("filter: age(a) > 1", "matches: [{a: 2020-01-01}]"), (), "give the rule a time"),
         (("filter: a = 1", "does_not_match: [{a:1}]"), (), "put a space after the colon"),
         ((*POLICY, "- {at: 0, event: {a: 1}, alerts: [firing]}"), (), ":6: warning: a/b: a matching event lacks 'k'"),
+        ((*SUM, "- {at: 0, event: {a: 1}}"), (), "warning: a/b: a sum ignored 1 match"),
         (("filter: a = 1",), ("--set", "job.group_by=brand"), "job.group_by is 'brand'"),
     ],
 )
@@ -187,6 +194,11 @@ def test_a_warning_fails_only_a_strict_run(run, lines, options, expected):
         (
             *("filter: a = 1", "alert: {silence: 1h}"),
             "sequence: [{at: 2020-01-01T00:00:00Z, event: {a: 1}}, {at: 2h, event: {a: 1}, alerts: [silent]}]",
+        ),
+        (
+            *SUM,
+            "- {at: 0, event: {a: 0.1, k: 1}}",
+            "- {at: 1m, event: {a: 0.2, k: 1}, alerts: [{status: firing, total: 0.3}]}",
         ),
     ],
 )

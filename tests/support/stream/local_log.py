@@ -38,11 +38,11 @@ TOPIC = "events"
 
 
 class LocalLog:
-    """Times are in microseconds. ``alerts`` has the notifications as JSON, and ``messages`` the log."""
+    """Times are in microseconds. ``alerts`` has the notifications, ``texts`` their JSON, and ``messages`` the log."""
 
     def __init__(self, folder, partitions=2, shards=1, **options):
         self.events, self.committed = [[] for _ in range(partitions)], [0] * partitions
-        self.alerts, self.messages, self.replay = [], [], LogReplay(folder)
+        self.alerts, self.texts, self.messages, self.replay = [], [], [], LogReplay(folder)
         self.disorder, self.records_at_once = 0, 16
         index = str(Path(folder, "index"))
         self.indexing, self.writer = IndexTask(index, "", None, None, shards=shards), IndexWriter(index, shards=shards)
@@ -101,7 +101,8 @@ class LocalLog:
     def write(self, key, struct):
         self.messages.append(message := Message(len(self.messages), key, msgspec.msgpack.encode(struct)))
         for firings in self.replay.apply(message):
-            self.alerts += [json.loads(value) for _, _, value in self.encoder.encode(firings)]
+            self.texts += (texts := [value for _, _, value in self.encoder.encode(firings)])
+            self.alerts += map(json.loads, texts)
         if key.startswith(MATCHES_PREFIX):
             self.disorder += self.replay.disorder
 
