@@ -25,6 +25,9 @@ class AlertInstruments:
             "tocsin_alert_evictions", "Alert keys that were evicted at the memory limit.", registry=registry
         )
         self._late = Counter("tocsin_alert_late", "Late events that an alert policy ignored.", registry=registry)
+        self._ignored = Counter(
+            "tocsin_alert_ignored", "Matches that a sum ignored for lack of a key or an amount.", registry=registry
+        )
         self._disorder = Counter(
             "tocsin_alert_disorder",
             "Records at which most recent timestamps of a partition had gone back in time.",
@@ -60,6 +63,7 @@ class AlertInstruments:
         self._suppressed.inc(after.suppressed - before.suppressed)
         self._evictions.inc(after.evicted - before.evicted)
         self._late.inc(after.late - before.late)
+        self._ignored.inc(after.ignored - before.ignored)
         self._delay.set(max(delay, 0.0))
 
     def disorder(self, records: int) -> None:

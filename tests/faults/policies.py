@@ -18,6 +18,8 @@ POLICIES = {
     "cooldown": {"filter": "a < 6", "alert": {"per": ["k"], "cooldown": "1s"}},
     "count": {"filter": "b < 7", "alert": {"per": ["k", "a"], "count": 2, "within": "2s"}},
     "distinct": {"filter": "b > 2", "alert": {"per": ["k"], "count": 4, "distinct": "a", "within": "1s"}},
+    "kept": {"filter": "b < 2", "alert": {"per": ["k"], "count": 2, "within": "1s", "keep_window": True}},
+    "sum": {"filter": "a < 5", "alert": {"per": ["k"], "sum": "b", "over": 12, "within": "2s"}},
     "run": {"filter": "a > 2", "alert": {"per": ["k"], "on_change": True, "resolved": True}},
     "until": {
         "filter": "a > 4",
@@ -48,7 +50,7 @@ class PolicyCheck:
         """Wait for the alerts of all published events. Silences take several seconds, so they can be left out."""
         for place, event, millis in sorted(self._events, key=lambda published: published[0]):
             for alert in self._oracle.process(decode_event(json.dumps(event).encode(), 1000 * millis), place):
-                self._wanted[alert.id, alert.status, alert.key, alert.cited, alert.reference] += 1
+                self._wanted[alert.id, alert.status, alert.key, alert.cited, alert.reference or alert.total] += 1
             if event["a"] == 0 and event["b"] < 3:
                 self._silent["silence", "silent", as_oracle_key({"n": [event["n"]]}), place, None] += 1
         self._events.clear()
@@ -76,6 +78,6 @@ class PolicyCheck:
         for n in client.found:
             if "alert" in n:
                 alert = as_oracle_alert(n)
-                self._found[alert.id, alert.status, alert.key, alert.cited, alert.reference] += 1
+                self._found[alert.id, alert.status, alert.key, alert.cited, alert.reference or alert.total] += 1
         client.found[:] = [n for n in client.found if "alert" not in n]
         return self._found

@@ -120,8 +120,9 @@ class MemoryJob:
         is_unmatched = alert.status == "resolved" and policy is not None and policy.on_change and not policy.until
         if is_unmatched and self._settings.job.alert_hide_unmatched:
             event, body = EventRef(event.topic, event.partition, event.offset, None, event.time), msgspec.UNSET
+        unset = msgspec.UNSET
         details = AlertDetails(
-            alert.key, alert.status, alert.incident or msgspec.UNSET, alert.reference or msgspec.UNSET
+            alert.key, alert.status, alert.incident or unset, alert.reference or unset, alert.total or unset
         )
         return Notification(alert.id, alert.score, 0, event, alert.labels, body, details)
 
