@@ -65,7 +65,7 @@ def test_a_policy_is_saved_applied_counted_and_previewed(api, live):
     def stored():
         return api("GET", "/api/subscriptions/hot").body
 
-    counts = {"keys": 1, "alerts": 1, "suppressed": 2, "evicted": 0, "late": 0, "unrelated": 0}
+    counts = {"keys": 1, "alerts": 1, "suppressed": 2, "evicted": 0, "late": 0, "unrelated": 0, "ignored": 0}
     wait_for(lambda: (stored()["activity"] or {}).get("alert") == counts, PATIENCE, "the counts are wrong")
     assert api("PUT", "/api/subscriptions/hot", stored()).status == 200
     assert stored()["alert"] == record["alert"]

@@ -96,7 +96,9 @@ def test_a_policy_behaves_as_if_only_the_events_in_its_scope_were_sent(seed):
     assert sorted(map(repr, scoped.advance(end))) == sorted(map(repr, plain.advance(end)))
     counts, wanted_counts = (one._alerts.state.all_statistics()[1] for one in (scoped, plain))
     assert counts.tolist() == wanted_counts.tolist()
-    assert counts[:, -2:].any(axis=0).all(), "some events were late, and some runs were ended by unrelated events"
+    assert counts[:, -3:].any(axis=0).all(), (
+        "some events were late or ignored, and some runs were ended by unrelated events"
+    )
 
 
 @pytest.mark.parametrize(

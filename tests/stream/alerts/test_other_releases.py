@@ -93,7 +93,7 @@ def test_an_unknown_piece_of_a_snapshot_is_refused(name, data):
 
 def test_a_saved_state_with_later_rules_or_fields_is_refused():
     arrays = AlertState().to_arrays()
-    counters = np.where(np.arange(layout.COUNTERS) == layout.RULES, LATER, arrays["counters"])
+    counters = np.where(np.arange(layout.STORED_COUNTERS) == layout.RULES, LATER, arrays["counters"])
     for changed in ({"counters": counters}, {"definitions": encode(([extended(Definition(b"a", b"{}"))], [], []))}):
         with pytest.raises(TocsinError, match=REMEDY):
             AlertState.from_arrays(arrays | changed)

@@ -50,7 +50,7 @@ NO_BROKER = "--set=kafka.bootstrap_servers=127.0.0.1:1"
         ('{"event_pattern":{"a":[1]},"alert":null} --cooldown 1m', {"cooldown": "1m"}),
         (
             "a=1 --sum amount --over 0.30 --within 1d --keep-window",
-            {"within": "1d", "sum": "amount", "over": 0.3, "keep_window": True},
+            {"within": "1d", "sum": "amount", "over": "0.30", "keep_window": True},
         ),
     ],
 )
