@@ -7,9 +7,11 @@ from collections.abc import Sequence
 from typing import Literal
 
 from tocsin.index.block.chunks.spans import narrowest_width
+from tocsin.index.block.compiler.form_writer import compile_form
 from tocsin.index.block.matcher import BlockMatcher
 from tocsin.index.block.writing.builder import build_parts
 from tocsin.index.contract.engine import Parts
+from tocsin.index.contract.form import CompiledSubscriptions, Form
 from tocsin.index.observed.statistics import EventStatistics
 from tocsin.schemas.records import Subscription
 
@@ -35,9 +37,14 @@ class BlockEngine:
         words = words or int(os.environ.get(WORDS_VARIABLE) or 0)
         self._words = narrowest_width(64 * words) if words else None
 
+    def compile(self, subscriptions: Sequence[Subscription]) -> Form:
+        """Return the compiled form; see `tocsin.index.contract.form.CompilingEngine.compile`."""
+        return compile_form(subscriptions)
+
     def build(self, subscriptions: Sequence[Subscription], statistics: EventStatistics | None = None) -> Parts:
         """Build a segment's arrays; see `tocsin.index.contract.engine.EstimatingEngine.build`."""
-        return build_parts(subscriptions, statistics)
+        form = subscriptions.form if isinstance(subscriptions, CompiledSubscriptions) else None
+        return build_parts(self.compile(subscriptions) if form is None else form, statistics)
 
     def open(self, parts: Parts) -> BlockMatcher:
         """Return a matcher over a segment's arrays, without copying them."""

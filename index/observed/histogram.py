@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Sequence
-
 import msgspec
 import numpy as np
 import numpy.typing as npt
@@ -81,20 +78,23 @@ class CumulativeHistogram:
         inside = np.clip(ends[:, None] / 2 - low / 2, 0.0, width) / width
         below = np.where(point, ends[:, None] > low, inside) @ weight
         upto = np.where(point, ends[:, None] >= low, inside) @ weight
-        self._ends: Sequence[float] = ends.tolist()
-        self._below: Sequence[float] = below.tolist()
-        self._upto: Sequence[float] = upto.tolist()
+        self._ends, self._below, self._upto = ends, below, upto
 
     def weight(self, number: float, included: bool) -> float:
         """Return the total weight of the values below ``number``, plus those equal to it if ``included``."""
-        ends = self._ends
-        i = bisect_left(ends, number)
-        if i == len(ends):
-            return self._upto[-1] if ends else 0.0
-        if ends[i] == number:
-            return self._upto[i] if included else self._below[i]
-        if i == 0:
-            return 0.0
-        width = ends[i] / 2 - ends[i - 1] / 2
-        share = (number / 2 - ends[i - 1] / 2) / width if width else 0.0
-        return self._upto[i - 1] + share * (self._below[i] - self._upto[i - 1])
+        return float(self.weights(np.array([number], np.float64), np.array([included]))[0])
+
+    def weights(self, numbers: Float64s, included: npt.NDArray[np.bool_]) -> Float64s:
+        """Return the `weight` of each number."""
+        ends, below, upto = self._ends, self._below, self._upto
+        if not len(ends):
+            return np.zeros(len(numbers))
+        after = np.minimum(ends.searchsorted(numbers), len(ends) - 1)
+        before = np.maximum(after - 1, 0)
+        width = ends[after] / 2 - ends[before] / 2
+        share = np.clip(numbers / 2 - ends[before] / 2, 0.0, width) / np.where(width > 0, width, 1.0)
+        return np.select(
+            [numbers < ends[0], numbers > ends[-1], numbers == ends[after]],
+            [0.0, upto[-1], np.where(included, upto[after], below[after])],
+            upto[before] + share * (below[after] - upto[before]),
+        )

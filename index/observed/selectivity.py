@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Collection, Sequence
 from functools import cached_property
 from itertools import accumulate
 
+import numpy as np
+import numpy.typing as npt
+
 from tocsin.index.columns.terms import text_bytes
-from tocsin.index.observed.histogram import CumulativeHistogram
+from tocsin.index.observed.histogram import CumulativeHistogram, Float64s
 from tocsin.index.observed.statistics import AttributeStatistics, EventStatistics, attribute_key, bounded_key
 from tocsin.schemas.values import Number
 
@@ -37,6 +41,11 @@ class AttributeSelectivity:
         """The mean number of values per event."""
         return self._counted.occurrences / self.asked
 
+    @property
+    def keys(self) -> Collection[bytes]:
+        """The listed values, as `bounded_key` returns them."""
+        return self._counted.values.keys()
+
     def listed(self, key: bytes) -> float | None:
         """Return the fraction of events with a value, given its canonical bytes; None if it is not listed."""
         count = self._counted.values.get(bounded_key(key))
@@ -49,17 +58,32 @@ class AttributeSelectivity:
 
     def between_numbers(self, low: Number | None, low_in: bool, high: Number | None, high_in: bool) -> float:
         """Estimate the fraction of events with a number in a range. None is unbounded; ``*_in`` means inclusive."""
-        top = self._numbers.weight(float("inf") if high is None else float(high), high_in)
-        bottom = 0.0 if low is None else self._numbers.weight(float(low), not low_in)
-        return min(self.presence, max(0.0, top - bottom) / self.asked)
+        bounds = [[-np.inf if low is None else float(low)], [np.inf if high is None else float(high)]]
+        return float(self.in_number_ranges(np.array(bounds), ~np.array([[low_in], [high_in]], np.bool_))[0])
+
+    def in_number_ranges(self, bounds: Float64s, is_open: npt.NDArray[np.bool_]) -> Float64s:
+        """Return `between_numbers` for many ranges. Both arrays are [2, ranges]: the low ends, then the high ends."""
+        inside = self._numbers.weights(bounds[1], ~is_open[1]) - self._numbers.weights(bounds[0], is_open[0])
+        return np.fmin(self.presence, np.fmax(0.0, inside) / self.asked)
 
     def between_texts(self, low: str | None, low_in: bool, high: str | None, high_in: bool, guess: float) -> float:
         """Estimate the fraction of events with a string in a range. ``guess`` is the fraction for unlisted strings."""
-        keys, sums = self._texts
-        first = 0 if low is None else (bisect_left if low_in else bisect_right)(keys, text_bytes(low))
-        last = len(keys) if high is None else (bisect_right if high_in else bisect_left)(keys, text_bytes(high))
-        rest = max(0.0, self._counted.texts - sums[-1])
-        return min(self.presence, (max(0.0, sums[last] - sums[first]) + rest * guess) / self.asked)
+        texts = [text_bytes(low or ""), text_bytes(high or "")]
+        endpoint = np.array([[-1 if low is None else 0], [-1 if high is None else 1]])
+        is_open = ~np.array([[low_in], [high_in]], np.bool_)
+        return float(self.in_text_ranges(texts, endpoint, is_open, np.array([guess]))[0])
+
+    def in_text_ranges(
+        self, texts: Sequence[bytes], endpoint: npt.NDArray[np.int64], is_open: npt.NDArray[np.bool_], guess: Float64s
+    ) -> Float64s:
+        """Return `between_texts` for many ranges. ``endpoint`` [2, ranges] indexes the UTF-8 ``texts``, or is -1."""
+        keys, listed = self._texts
+        sums = np.array(listed)
+        below, upto = (sums[[search(keys, text) for text in texts]][endpoint] for search in (bisect_left, bisect_right))
+        first = np.where(endpoint[0] < 0, 0.0, np.where(is_open[0], upto[0], below[0]))
+        last = np.where(endpoint[1] < 0, sums[-1], np.where(is_open[1], below[1], upto[1]))
+        rest = max(0.0, self._counted.texts - listed[-1])
+        return np.fmin(self.presence, (np.fmax(0.0, last - first) + rest * guess) / self.asked)
 
     @cached_property
     def _numbers(self) -> CumulativeHistogram:

@@ -1,4 +1,4 @@
-"""The tree representation of clauses that is used while a segment is built."""
+"""The tree representation of clauses that is used while subscriptions are compiled."""
 
 from __future__ import annotations
 
@@ -43,17 +43,3 @@ Test: TypeAlias = LiteralNode | Branch
 Node: TypeAlias = Test | Constant
 
 TRUE, FALSE = LiteralNode(ALWAYS), LiteralNode(NEVER)
-
-
-def postorder(root: Branch) -> list[Branch]:
-    """Return the branches of a tree, each after its arguments, which come from right to left.
-
-    A stack of their results thus pops in the order of the arguments.
-    """
-    found, pending = [], [root]
-    while pending:
-        found.append(branch := pending.pop())
-        for arg in branch.args[::-1]:
-            if type(arg) is Branch:
-                pending.append(arg)
-    return found[::-1]

@@ -7,12 +7,10 @@ posting's match program tests the exact range.
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
-from collections import defaultdict
-from collections.abc import Collection, Iterable
-from typing import Any
+import numpy as np
 
-from tocsin.index.block.predicates.vocabulary import InRange, Vocabulary
+from tocsin.index.block.format.layout import Bools, Int64s
+from tocsin.index.block.predicates.range_bounds import Ranges
 
 MIN_RANGES = 64
 """An attribute gets buckets if it has at least this many rarely used ranges."""
@@ -21,46 +19,27 @@ _GRID_FACTOR = 0.6
 """The grid size is this times the fourth root of the number of ranges, so a pair of buckets has a few postings."""
 
 
-def add_buckets(vocabulary: Vocabulary, intervals: Iterable[int]) -> dict[int, int]:
-    """Add range buckets to a vocabulary.
-
-    Parameters
-    ----------
-    vocabulary
-        The predicates of all subscriptions.
-    intervals
-        The vocabulary numbers of the rarely used ranges.
-
-    Returns
-    -------
-    buckets
-        For each range that gets a bucket, the vocabulary number of the bucket, which contains the range.
-    """
-    predicates = list(vocabulary.predicates)
-    by_attribute: defaultdict[tuple[int, bool], dict[int, InRange]] = defaultdict(dict)
-    for number in intervals:
-        inside = predicates[number]
-        assert isinstance(inside, InRange)
-        by_attribute[inside.attribute, inside.text][number] = inside
-    buckets: dict[int, int] = {}
-    for ranges in by_attribute.values():
-        if len(ranges) >= MIN_RANGES:
-            grid = _grid(ranges.values())
-            buckets |= {number: vocabulary.inside(_bucket_of(inside, grid)) for number, inside in ranges.items()}
-    return buckets
+def find_buckets(ranges: Ranges, is_rare: Bools) -> Ranges | None:
+    """Return the buckets of those rarely used ranges that get one, each under the node of its range, or None."""
+    counts = np.bincount(ranges.axis[is_rare], minlength=ranges.axes)
+    chosen = (is_rare & (counts >= MIN_RANGES)[ranges.axis]).nonzero()[0]
+    if not len(chosen):
+        return None
+    chosen = chosen[ranges.axis[chosen].argsort(kind="stable")]
+    parts = np.split(ranges.endpoint[:, chosen], counts[counts >= MIN_RANGES].cumsum()[:-1], axis=1)
+    endpoint = np.concatenate([widen(part, _grid(part)) for part in parts], axis=1)
+    is_open = np.zeros(endpoint.shape, np.bool_)
+    return ranges._replace(nodes=ranges.nodes[chosen], axis=ranges.axis[chosen], endpoint=endpoint, is_open=is_open)
 
 
-def _grid(ranges: Collection[InRange]) -> list[Any]:
+def _grid(endpoint: Int64s) -> Int64s:
     """Return evenly spaced endpoints of the ranges, ascending, including the smallest and the largest."""
-    bounds = sorted({bound for inside in ranges for bound in inside.bounds})
-    step = max(1, round(len(bounds) / (_GRID_FACTOR * len(ranges) ** 0.25)))
-    return [*bounds[:-1:step], bounds[-1]]
+    bounds = np.bincount(endpoint[endpoint >= 0]).nonzero()[0]
+    step = max(1, round(len(bounds) / (_GRID_FACTOR * endpoint.shape[1] ** 0.25)))
+    return np.append(bounds[:-1:step], bounds[-1])
 
 
-def _bucket_of(inside: InRange, grid: list[Any]) -> InRange:
-    """Return the smallest closed range with endpoints on the grid that contains ``inside``."""
-    low = inside.ge if inside.gt is None else inside.gt
-    high = inside.le if inside.lt is None else inside.lt
-    ge = None if low is None else grid[bisect_right(grid, low) - 1]
-    le = None if high is None else grid[bisect_left(grid, high)]
-    return InRange(inside.attribute, inside.text, None, ge, None, le)
+def widen(endpoint: Int64s, grid: Int64s) -> Int64s:
+    """Return the smallest ranges with endpoints on the grid that contain the given ones (int64 [2, ranges])."""
+    low, high = endpoint
+    return np.where(endpoint < 0, -1, [grid[grid.searchsorted(low, "right") - 1], grid[grid.searchsorted(high)]])

@@ -6,28 +6,19 @@ never which subscriptions match.
 
 from __future__ import annotations
 
-from collections import Counter
-from functools import cached_property
-from typing import Protocol, cast
+from collections.abc import Iterator, Sequence
 
-from tocsin.index.block.predicates.vocabulary import (
-    ContainsText,
-    Everything,
-    InRange,
-    MatchesPattern,
-    OneOf,
-    Outside,
-    Predicate,
-    Present,
-    RangeUnion,
-    Term,
-    Vocabulary,
-)
-from tocsin.index.columns.terms import value_bytes
+import numpy as np
+
+from tocsin.index.block.format.layout import Float64s, Int32s, Int64s
+from tocsin.index.block.predicates.graph import Graph
+from tocsin.index.block.predicates.range_bounds import Ranges
+from tocsin.index.block.predicates.terms import Terms
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.contract import form as kinds
 from tocsin.index.events.event_block import TIME_ATTRIBUTE
 from tocsin.index.observed.selectivity import AttributeSelectivity, Selectivity
-from tocsin.index.observed.statistics import EventStatistics
-from tocsin.schemas.values import Number
+from tocsin.index.observed.statistics import KEY_LIMIT, EventStatistics
 
 PRESENT = 0.9
 """The prior for ``exists``: events usually have the attributes that subscriptions ask for."""
@@ -54,123 +45,119 @@ RAREST = 1e-9
 """The lowest selectivity estimate."""
 
 
-class Ranges(Protocol):
-    """The information about range endpoints that the estimator needs."""
-
-    def share(self, inside: InRange) -> float:
-        """Return the fraction of the attribute's elementary intervals that a range contains."""
-
-
-class SelectivityEstimator:
-    """Estimates the selectivity of the predicates in one vocabulary.
-
-    Parameters
-    ----------
-    vocabulary
-        The predicates of all subscriptions.
-    ranges
-        The axes of its ranges.
-    statistics
-        Statistics of observed events, if any.
-    """
-
-    def __init__(self, vocabulary: Vocabulary, ranges: Ranges, statistics: EventStatistics | None = None) -> None:
-        self._term_counts = Counter(attribute for attribute, _, _ in vocabulary.terms)
-        self._test_counts = Counter(
-            (type(p), p.attribute)
-            for p in vocabulary.predicates
-            if type(p) is MatchesPattern or type(p) is ContainsText or (type(p) is InRange and _is_band(p))
+def estimate_selectivity(
+    graph: Graph, names: Sequence[str], terms: Terms, ranges: Ranges, statistics: EventStatistics | None
+) -> Float64s:
+    """Return the estimated fraction of events that satisfy each predicate (float64 [nodes]); 1 for other nodes."""
+    estimate = _prior(graph, terms, ranges)
+    if statistics is not None:
+        known = Selectivity(statistics)
+        shares = [known.of(name) for name in names]
+        asked = np.array([*(0.0 if own is None else own.asked for own in shares), 0.0])[graph.attribute]
+        with np.errstate(all="ignore"):  # the counts of a damaged file can be anything
+            observed = _observed(graph, terms, ranges, shares, estimate)
+            mixed = (asked * observed + PRIOR_EVENTS * estimate) / (asked + PRIOR_EVENTS)
+        estimate = np.where(asked > 0, np.fmin(1.0, np.fmax(RAREST, mixed)), estimate)
+    if len(unions := graph.of_kinds(kinds.UNION)):
+        owner = np.arange(len(unions)).repeat(graph.size[unions] - 1)
+        estimate[unions] = np.minimum(
+            PRESENT, np.bincount(owner, estimate[graph.form.argument[graph.operands(unions)]])
         )
-        self._time = vocabulary.attributes.get(TIME_ATTRIBUTE)
-        self._ranges = ranges
-        self._text_ranges = vocabulary.text_ranges
-        self._members: dict[int, float] = {}
-        self._terms = list(vocabulary.terms)
-        shares = Selectivity(statistics or EventStatistics())
-        self._shares = [shares.of(name) for name in vocabulary.attributes]
-
-    def of(self, predicate: Predicate) -> float:
-        """Return the estimated fraction of events that satisfy the predicate, in (0, 1]."""
-        if isinstance(predicate, Everything) or predicate.attribute == self._time:
-            # Nearly all events that a subscription sees are within its validity period.
-            return 1.0
-        if isinstance(predicate, RangeUnion):
-            return min(PRESENT, sum(map(self._of_member, predicate.ranges)))
-        prior, shares = self._prior(predicate), self._shares[predicate.attribute]
-        if shares is None:
-            return prior
-        observed = self._observed(predicate, shares, prior)
-        mixed = (shares.asked * observed + PRIOR_EVENTS * prior) / (shares.asked + PRIOR_EVENTS)
-        return min(1.0, max(RAREST, mixed))
-
-    def _of_member(self, number: int) -> float:
-        """Return the estimate for a range of a union. Many unions can share it."""
-        if number not in self._members:
-            self._members[number] = self.of(self._text_ranges[number])
-        return self._members[number]
-
-    def _prior(self, predicate: Term | OneOf | Outside | MatchesPattern | ContainsText | Present | InRange) -> float:
-        """Estimate from the subscriptions alone, assuming that an attribute's terms are equally frequent."""
-        if type(predicate) is Term:
-            return 1 / (self._term_counts[predicate.attribute] + 1)
-        if type(predicate) is InRange:
-            is_band = _is_band(predicate)
-            smallest = min(SMALLEST_BAND, self._share_of_hits(predicate)) if is_band else SMALLEST_RANGE
-            return max(smallest, self._ranges.share(predicate))
-        if isinstance(predicate, OneOf):
-            return len(predicate.terms) / (self._term_counts[predicate.attribute] + 1)
-        if isinstance(predicate, (ContainsText, MatchesPattern)):
-            is_short = isinstance(predicate, ContainsText) and len(predicate.text) <= SHORT_TEXT
-            return STRING_TEST if is_short else min(STRING_TEST, self._share_of_hits(predicate))
-        return PRESENT if isinstance(predicate, Present) else 1 - 1 / (self._term_counts[predicate.attribute] + 1)
-
-    def _share_of_hits(self, predicate: MatchesPattern | ContainsText | InRange) -> float:
-        return HITS_PER_VALUE / self._test_counts[type(predicate), predicate.attribute]
-
-    def _observed(
-        self,
-        predicate: Term | OneOf | Outside | MatchesPattern | ContainsText | Present | InRange,
-        shares: AttributeSelectivity,
-        prior: float,
-    ) -> float:
-        """Estimate from the events sampled for this attribute. String predicates still rely on the prior."""
-        if isinstance(predicate, Term):
-            return self._values[predicate.term]
-        if isinstance(predicate, OneOf):
-            return min(shares.presence, sum(self._values[term] for term in predicate.terms))
-        if isinstance(predicate, Outside):
-            listed = sum(self._values[term] for term in predicate.terms)
-            return min(shares.presence, max(0.0, shares.occurrences - listed))
-        if isinstance(predicate, Present):
-            return shares.presence
-        if isinstance(predicate, MatchesPattern | ContainsText):
-            return shares.presence * prior
-        return _between(predicate, shares, prior)
-
-    @cached_property
-    def _values(self) -> list[float]:
-        """The observed frequency of each term."""
-        result = [
-            None if (shares := self._shares[attribute]) is None else shares.listed(value_bytes(value))
-            for attribute, _, value in self._terms
-        ]
-        unlisted = Counter(attribute for (attribute, _, _), share in zip(self._terms, result, strict=True) if not share)
-        rare = [
-            0.0 if shares is None else shares.rare(unlisted[attribute]) for attribute, shares in enumerate(self._shares)
-        ]
-        return [
-            rare[attribute] if share is None else share
-            for (attribute, _, _), share in zip(self._terms, result, strict=True)
-        ]
+    if TIME_ATTRIBUTE in names:  # nearly all events that a subscription sees are within its validity period
+        estimate[graph.attribute == names.index(TIME_ATTRIBUTE)] = 1.0
+    return estimate
 
 
-def _is_band(inside: InRange) -> bool:
-    return inside.text and len(inside.bounds) == 2
+def _prior(graph: Graph, terms: Terms, ranges: Ranges) -> Float64s:
+    """Estimate from the subscriptions alone, assuming that a term is as frequent in events as in subscriptions."""
+    prior = np.ones(graph.count)
+    tags = terms.dictionary.tags
+    unlisted = 1 / (np.bincount(tags, minlength=len(graph.names)) + 1)
+    of_term = terms.uses * (1 - unlisted[tags]) / np.bincount(tags, terms.uses)[tags]
+    for kind in (kinds.IN, kinds.RECORD):
+        if len(nodes := graph.of_kinds(kind)):
+            prior[nodes] = terms.add_up(graph, nodes, of_term)
+    if len(nodes := graph.of_kinds(kinds.OUTSIDE)):
+        prior[nodes] = 1 - unlisted[graph.attribute[nodes]]
+    prior[graph.of_kinds(kinds.PRESENT)] = PRESENT
+    for kind in (kinds.PATTERN, kinds.CONTAINS):
+        if len(nodes := graph.of_kinds(kind)):
+            prior[nodes] = np.minimum(STRING_TEST, _share_of_hits(graph, nodes))
+    if len(needles := graph.of_kinds(kinds.CONTAINS)):
+        texts = graph.form.values.take(graph.value(needles, 1))
+        characters = np.add.reduceat(texts.data & 0xC0 != 0x80, texts.offsets[:-1], dtype=np.int64) - 1
+        prior[needles[characters <= SHORT_TEXT]] = STRING_TEST
+    if len(ranges.nodes):
+        smallest = np.full(len(ranges.nodes), SMALLEST_RANGE)
+        is_band = ranges.is_text & (ranges.endpoint >= 0).all(axis=0)
+        smallest[is_band] = np.minimum(SMALLEST_BAND, _share_of_hits(graph, ranges.nodes[is_band]))
+        low, high = ranges.cells()
+        prior[ranges.nodes] = np.maximum(smallest, (high - low + 1) / (ranges.last_cell + 1))
+    return prior
 
 
-def _between(inside: InRange, shares: AttributeSelectivity, prior: float) -> float:
-    low, low_in = (inside.ge, True) if inside.gt is None else (inside.gt, False)
-    high, high_in = (inside.le, True) if inside.lt is None else (inside.lt, False)
-    if inside.text:
-        return shares.between_texts(cast("str | None", low), low_in, cast("str | None", high), high_in, prior)
-    return shares.between_numbers(cast("Number | None", low), low_in, cast("Number | None", high), high_in)
+def _share_of_hits(graph: Graph, nodes: Int64s) -> Float64s:
+    attribute = graph.attribute[nodes]
+    return HITS_PER_VALUE / np.bincount(attribute)[attribute]
+
+
+def _observed(
+    graph: Graph, terms: Terms, ranges: Ranges, shares: Sequence[AttributeSelectivity | None], prior: Float64s
+) -> Float64s:
+    """Estimate from the events that were sampled for each attribute. String predicates still rely on the prior."""
+    presence, occurrences = np.array(
+        [*((0.0, 0.0) if own is None else (own.presence, own.occurrences) for own in shares), (0.0, 0.0)]
+    ).T[:, graph.attribute]
+    observed = presence * prior
+    of_term = _observe_terms(graph, terms, shares)
+    for kind in (kinds.IN, kinds.RECORD, kinds.OUTSIDE):
+        listed = terms.add_up(graph, nodes := graph.of_kinds(kind), of_term)
+        if kind == kinds.OUTSIDE:
+            listed = np.fmax(0.0, occurrences[nodes] - listed)
+        observed[nodes] = np.fmin(presence[nodes], listed)
+    present = graph.of_kinds(kinds.PRESENT)
+    observed[present] = presence[present]
+    for axis, places in _groups(ranges.axis):
+        nodes = ranges.nodes[places]
+        if (own := shares[graph.attribute[nodes[0]]]) is not None:
+            observed[nodes] = _observe_ranges(ranges, axis, places, own, prior[nodes])
+    return observed
+
+
+def _observe_terms(graph: Graph, terms: Terms, shares: Sequence[AttributeSelectivity | None]) -> Float64s:
+    """Return the observed frequency of each term."""
+    values, keys, tags = graph.form.values, terms.dictionary.keys, terms.dictionary.tags
+    candidates = np.arange(len(tags))
+    if len(tags) > sum(len(own.keys) for own in shares if own is not None):
+        # Most terms are not in the statistics. A long one is listed by its digest, so it is looked up in any case.
+        found = values.find(ByteRows.of([key for own in shares if own is not None for key in own.keys]))
+        candidates = (np.isin(terms.value, found) | (keys.lengths(candidates) > KEY_LIMIT)).nonzero()[0]
+    share = np.zeros(len(tags))
+    share[candidates] = [
+        (own := shares[tag]) is not None and (own.listed(key) or 0.0)
+        for tag, key in zip(tags[candidates].tolist(), keys.take(candidates), strict=True)
+    ]
+    is_rare = share == 0
+    counts = np.bincount(tags[is_rare], minlength=len(shares)).tolist()
+    rare = np.array([0.0 if own is None else own.rare(count) for own, count in zip(shares, counts, strict=True)])
+    share[is_rare] = rare[tags[is_rare]]
+    return share
+
+
+def _observe_ranges(
+    ranges: Ranges, axis: int, places: Int64s, shares: AttributeSelectivity, prior: Float64s
+) -> Float64s:
+    """Return the observed frequency of the ranges of one axis, which are at ``places``."""
+    arrays, endpoint, is_open = ranges.arrays, ranges.endpoint[:, places], ranges.is_open[:, places]
+    text_axis = axis - len(arrays["number_attribute"])
+    if text_axis < 0:
+        bounds = arrays["number_double"][ranges.axis_start[axis] + np.maximum(endpoint, 0)]
+        return shares.in_number_ranges(np.where(endpoint < 0, [[-np.inf], [np.inf]], bounds), is_open)
+    texts = ByteRows(arrays["text_data"], arrays["text_offsets"]).part(*arrays["text_start"][text_axis:][:2])
+    return shares.in_text_ranges(texts.to_list(), endpoint, is_open, prior)
+
+
+def _groups(keys: Int64s | Int32s) -> Iterator[tuple[int, Int64s]]:
+    """Yield each of the keys 0 to n, all of which occur, with its positions."""
+    if len(keys):
+        yield from enumerate(np.split(keys.argsort(kind="stable"), np.bincount(keys).cumsum()[:-1]))

@@ -2,28 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 import numpy as np
 
-from tocsin.index.block.predicates.range_bounds import Arrays
-from tocsin.index.block.predicates.vocabulary import ContainsText, MatchesPattern, Predicate
+from tocsin.index.block.format.layout import Int64s
+from tocsin.index.block.predicates.graph import Graph
+from tocsin.index.block.predicates.range_bounds import texts_of
 from tocsin.index.columns.byte_rows import ByteRows
-from tocsin.index.columns.terms import text_bytes
+from tocsin.index.contract.arrays import Arrays
+from tocsin.index.contract.form import CONTAINS, PATTERN
 from tocsin.index.text.substrings import prefix_parents
 
 
-def value_tests(predicates: Sequence[Predicate]) -> tuple[list[MatchesPattern | ContainsText], Arrays]:
-    """Return the string predicates in id order, and the arrays of `StringTestArrays`."""
-    patterns = sorted((p for p in predicates if isinstance(p, MatchesPattern)), key=lambda p: (p.attribute, p.pattern))
-    needles = sorted((p for p in predicates if isinstance(p, ContainsText)), key=lambda p: (p.attribute, p.text))
-    pattern_attribute = np.array([p.attribute for p in patterns], np.int32)
-    needle_attribute = np.array([p.attribute for p in needles], np.int32)
-    pattern_rows = ByteRows.of([text_bytes(p.pattern) for p in patterns])
-    needle_rows = ByteRows.of([text_bytes(p.text) for p in needles])
+def value_tests(graph: Graph) -> tuple[Int64s, Int64s, Arrays]:
+    """Return the nodes of the patterns and of the substrings in id order, and the arrays of `StringTestArrays`."""
+    patterns, pattern_rows = _sorted_tests(graph, PATTERN)
+    needles, needle_rows = _sorted_tests(graph, CONTAINS)
+    needle_attribute = graph.attribute[needles]
     needle_attribute.flags.writeable = False
-    return [*patterns, *needles], {
-        "pattern_attribute": pattern_attribute,
+    arrays: Arrays = {
+        "pattern_attribute": graph.attribute[patterns],
         "pattern_offsets": pattern_rows.offsets,
         "pattern_data": pattern_rows.data,
         "needle_attribute": needle_attribute,
@@ -31,3 +28,12 @@ def value_tests(predicates: Sequence[Predicate]) -> tuple[list[MatchesPattern | 
         "needle_data": needle_rows.data,
         "needle_parent": prefix_parents(needle_attribute, needle_rows),
     }
+    return patterns, needles, arrays
+
+
+def _sorted_tests(graph: Graph, kind: int) -> tuple[Int64s, ByteRows]:
+    """Return the nodes of a kind, sorted by attribute and text, and their texts."""
+    nodes = graph.of_kinds(kind)
+    if len(nodes) > 1:
+        nodes = nodes[(graph.attribute[nodes].astype(np.int64) << 32 | graph.value(nodes, 1)).argsort()]
+    return nodes, texts_of(graph, graph.value(nodes, 1))

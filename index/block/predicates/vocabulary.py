@@ -1,4 +1,4 @@
-"""Interns the attributes, terms and predicates of the subscriptions while a segment is built."""
+"""Interns the attributes, terms and predicates of the subscriptions while they are compiled."""
 
 from __future__ import annotations
 
@@ -134,8 +134,8 @@ class Vocabulary:
         Maps (attribute, kind, value) to its number. Kind and value come from `tocsin.schemas.values.value_key`.
     predicates
         Maps a predicate to its number. `Everything` is 0.
-    record_leaves
-        Maps the number of a predicate to the record leaf that it stands for.
+    record_predicates
+        Maps the MessagePack of a record leaf to the number of the predicate that stands for it.
     text_ranges
         Maps the number of each range of strings in a subscription to that range.
     """
@@ -144,9 +144,8 @@ class Vocabulary:
         self.attributes: dict[str, int] = {}
         self.terms: dict[tuple[int, str, Value], int] = {}
         self.predicates: dict[Predicate, int] = {Everything(): 0}
-        self.record_leaves: dict[int, RecordLeaf] = {}
         self.text_ranges: dict[int, InRange] = {}
-        self._record_predicates: dict[bytes, int] = {}
+        self.record_predicates: dict[bytes, int] = {}
         self._lists: dict[tuple[object, ...], ValueList] = {}
         self._derived: dict[bytes, int] = {}
 
@@ -180,11 +179,10 @@ class Vocabulary:
         if leaf.weight is not None:
             leaf = msgspec.structs.replace(leaf, weight=None)
         key = _encode(leaf)
-        predicate = self._record_predicates.get(key)
+        predicate = self.record_predicates.get(key)
         if predicate is None:
-            term = self._list(self._attribute(f"\0{leaf.__struct_config__.tag}"), (len(self.record_leaves),))
-            predicate = self._record_predicates[key] = term.predicate
-            self.record_leaves[predicate] = leaf
+            term = self._list(self._attribute(f"\0{leaf.__struct_config__.tag}"), (len(self.record_predicates),))
+            predicate = self.record_predicates[key] = term.predicate
         return predicate
 
     def listed(self, attribute: Attribute, values: tuple[Value, ...]) -> ValueList:
@@ -228,10 +226,6 @@ class Vocabulary:
     def union(self, ranges: Sequence[int]) -> int:
         """Intern the union of distinct `text_ranges` of one attribute; return its number."""
         return self._predicate(RangeUnion(self.text_ranges[ranges[0]].attribute, tuple(sorted(ranges))))
-
-    def inside(self, range_: InRange) -> int:
-        """Intern a range that the builder creates itself, such as a bucket; return its number."""
-        return self._predicate(range_)
 
     def _attribute(self, attribute: Attribute) -> int:
         if isinstance(attribute, str):

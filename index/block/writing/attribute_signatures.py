@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.compiler.clauses import Clauses
-from tocsin.index.block.compiler.conjunctions import Programs
-from tocsin.index.block.format.layout import SIGNATURE_BITS, Float64s, Int32s, Int64s, UInt16s
-from tocsin.index.columns.slices import slice_indices
+from tocsin.index.block.compiler.conjunctions import Clauses
+from tocsin.index.block.compiler.scores import NodeScores, ScorePrograms
+from tocsin.index.block.format.layout import SIGNATURE_BITS, SUM, Float64s, Int32s, UInt16s
+from tocsin.index.block.predicates.graph import Graph
 from tocsin.index.jit.kernel import kernel
 
 
@@ -34,51 +34,35 @@ class AttributeSignatures(NamedTuple):
     leaves: Int32s
 
     @classmethod
-    def of(
-        cls, clauses: Clauses, programs: Programs, bound: Int64s, attribute: Int32s, attributes: int
-    ) -> AttributeSignatures:
-        """Compute the signatures from the leaves of all clauses.
-
-        Parameters
-        ----------
-        clauses, programs
-            The clauses and their compiled form.
-        bound, attribute
-            int64, int32 [leaves]: each leaf's score bound, and its attribute or -1 for an empty leaf.
-        attributes
-            The number of attributes.
-        """
-        count = len(clauses.ordinal)
+    def of(cls, graph: Graph, clauses: Clauses, scores: NodeScores, programs: ScorePrograms) -> AttributeSignatures:
+        """Compute the signatures from the leaves of all clauses."""
+        count, attributes = len(clauses.ordinal), len(graph.names)
         result = cls(np.zeros(count, np.uint16), np.zeros(attributes), np.zeros(count, np.int32))
-        flat = np.repeat(np.arange(count), np.diff(clauses.start))
-        trees = np.fromiter(clauses.trees, np.int64, len(clauses.trees))
-        lengths = np.diff(programs.score_start)[trees]
-        words = slice_indices(programs.score_start[trees], lengths)
-        for clause, leaf, scores in (
-            (flat, clauses.leaf, clauses.leaf >= 0),
-            (np.repeat(trees, lengths), programs.score[words], programs.names_leaf[words]),
-        ):
-            fill_signatures(clause[scores], leaf[scores], bound, attribute, np.zeros(attributes, np.int64), result)
+        leaves = scores.scores, scores.bound, graph.attribute[graph.predicate]
+        _fill_signatures(clauses.start, clauses.conjunct, programs, leaves, np.zeros(attributes, np.int64), result)
         return result
 
 
 @kernel
-def fill_signatures(clause, leaf, bound, attribute, sums, result):  # type: ignore[no-untyped-def]
-    """Aggregate (clause, leaf) pairs, which are contiguous per clause, into an `AttributeSignatures`.
+def _fill_signatures(start, conjunct, programs, leaves, sums, result):  # type: ignore[no-untyped-def]
+    """Fill an `AttributeSignatures`. The leaves of a `SUM` are among its conjuncts, and a tree's are in its program.
 
-    ``bound`` is int64 [leaves] and ``attribute`` int32 [leaves]. ``sums`` (int64 [attributes]) starts and ends zeroed.
+    ``leaves`` has whether each node scores, its bound and its attribute. ``sums`` (int64 [attributes]) starts and ends
+    zeroed.
     """
-    i = 0
-    while i < len(clause):
-        begin = i
-        while i < len(clause) and clause[i] == clause[begin]:
-            leaf_attribute = np.int64(attribute[leaf[i]])
-            if leaf_attribute >= 0:
-                sums[leaf_attribute] += bound[leaf[i]]
-                result.signature[clause[begin]] |= np.uint16(1 << leaf_attribute % SIGNATURE_BITS)
-                result.limit[leaf_attribute] = max(result.limit[leaf_attribute], np.float64(sums[leaf_attribute]))
-            i += 1
-        result.leaves[clause[begin]] = i - begin
-        for j in range(begin, i):
-            if attribute[leaf[j]] >= 0:
-                sums[attribute[leaf[j]]] = 0
+    scores, bound, attribute = leaves
+    for clause in range(len(result.leaves)):
+        is_sum = programs.scoring[clause] == SUM
+        words, offsets = (conjunct, start) if is_sum else (programs.code, programs.start)
+        for is_clearing in range(2):
+            for i in range(offsets[clause], offsets[clause + 1]):
+                if not (scores[words[i]] if is_sum else programs.names_leaf[i]):
+                    continue
+                own = np.int64(attribute[words[i]])
+                if is_clearing:
+                    sums[own] = 0
+                    continue
+                sums[own] += bound[words[i]]
+                result.signature[clause] |= np.uint16(1 << own % SIGNATURE_BITS)
+                result.limit[own] = max(result.limit[own], np.float64(sums[own]))
+                result.leaves[clause] += 1

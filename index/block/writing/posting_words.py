@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.block.compiler.conjunctions import Programs
-from tocsin.index.block.compiler.leaves import LeafTable
+from tocsin.index.block.compiler.scores import NodeScores
 from tocsin.index.block.format.layout import (
     GENERAL,
     KIND_SHIFT,
@@ -53,7 +53,7 @@ class WeightCodes(NamedTuple):
     table: Float64s
 
     @classmethod
-    def of(cls, leaves: LeafTable) -> WeightCodes:
+    def of(cls, leaves: NodeScores) -> WeightCodes:
         """Encode the weight of each leaf. The code of a non-uniform leaf is unused."""
         short = leaves.weight.astype(np.float32)
         if (short == leaves.weight).all():
@@ -109,7 +109,7 @@ def encode_postings(
     order: Int64s,
     lazy: Bools,
     can_score_row: Bools,
-    leaves: LeafTable,
+    leaves: NodeScores,
     codes: WeightCodes,
 ) -> EncodedPostings:
     """Encode all postings.

@@ -10,18 +10,18 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.block.compiler.conjunctions import Programs
-from tocsin.index.block.compiler.leaves import LeafTable
-from tocsin.index.block.compiler.programs import MAX_COPIES
-from tocsin.index.block.format.layout import MATCH_ALL, Bools, Float64s, Int32s, Int64s, UInt16s
+from tocsin.index.block.compiler.conjunctions import MAX_COPIES, Programs
+from tocsin.index.block.compiler.scores import NodeScores
+from tocsin.index.block.format.layout import MATCH_ALL, Float64s, Int32s, Int64s, UInt16s
 from tocsin.index.block.format.too_large import too_large
-from tocsin.index.block.predicates.predicate_ids import Arrays, PredicateTable
+from tocsin.index.block.predicates.predicate_ids import PredicateTable
 from tocsin.index.block.scores.bound_slack import MAX_BOUNDED_LEAVES
 from tocsin.index.block.writing.attribute_signatures import AttributeSignatures
 from tocsin.index.block.writing.deduplicate import DuplicateLists
 from tocsin.index.block.writing.posting_words import SHARED, Copies, EncodedPostings, WeightCodes, encode_postings
 from tocsin.index.block.writing.secondary_predicates import choose_secondary
 from tocsin.index.columns.slices import slice_indices, starts_of
+from tocsin.index.contract.arrays import Arrays
 
 TIER_SHARES = (0.01, 0.05, 0.2)
 """The cumulative fractions of postings, by descending bound and weighted by subscription count, at which tiers end."""
@@ -52,11 +52,11 @@ def row_attributes(rows: PredicateTable) -> Int32s:
 def build_postings(
     rows: PredicateTable,
     programs: Programs,
-    lazy: Bools,
+    bounds: Int64s,
     ordinals: Int32s,
     lists: DuplicateLists,
     priorities: Int64s,
-    leaves: LeafTable,
+    leaves: NodeScores,
     signatures: AttributeSignatures,
 ) -> tuple[Arrays, Int64s]:
     """Return the arrays of `tocsin.index.block.format.layout.PostingArrays` and the clauses of general postings.
@@ -65,8 +65,8 @@ def build_postings(
     ----------
     rows, programs, leaves
         The predicate ids, compiled clauses and scoring leaves.
-    lazy
-        bool [predicates]: whether the mask is derived on first use.
+    bounds
+        int64 [clauses]: the score bounds.
     ordinals
         int32 [clauses]: the subscription of each clause; for duplicates, the first.
     lists
@@ -80,18 +80,18 @@ def build_postings(
     is_shared = copies.copy_index == SHARED
     row = programs.access[programs.access_start[copies.clause] + copies.copy_index]
     row[is_shared] = MATCH_ALL
-    second = choose_secondary(programs, copies.clause, row, rows.count)
-    row[is_shared] = rows.count
+    second = choose_secondary(programs, copies.clause, row, rows.ids)
+    row[is_shared] = rows.ids
     ordinal = ordinals[copies.clause]
     multi_clause = np.bincount(ordinals, minlength=len(priorities)) > 1
-    clause_bound = np.where(signatures.leaves > MAX_BOUNDED_LEAVES, np.inf, programs.bound)
+    clause_bound = np.where(signatures.leaves > MAX_BOUNDED_LEAVES, np.inf, bounds)
     bound = clause_bound[copies.clause] + np.maximum(priorities[ordinal], 0)
     ref, signature = ordinal << 1 | multi_clause[ordinal], signatures.signature[copies.clause]
     columns = PostingColumns(row, second, ref, lists.number[copies.clause], bound, signature)
-    ordering = columns.sort(rows.count, lists)
+    ordering = columns.sort(rows.ids, lists)
     codes = WeightCodes.of(leaves)
     attribute = row_attributes(rows)
-    encoded = encode_postings(programs, copies, second, ordering.order, lazy, attribute >= 0, leaves, codes)
+    encoded = encode_postings(programs, copies, second, ordering.order, rows.lazy, attribute >= 0, leaves, codes)
     starts, access = programs.access_start, programs.access
     shared = [access[starts[clause] : starts[clause + 1]] for clause in copies.clause[is_shared].tolist()]
     parts: Arrays = {
@@ -102,7 +102,7 @@ def build_postings(
         "owner_list": lists.ordinal << 1
         | multi_clause[np.repeat(lists.ordinal[lists.start[:-1]], np.diff(lists.start))],
     }
-    return columns.arrays(ordering, encoded, rows.count, shared) | parts, encoded.general
+    return columns.arrays(ordering, encoded, rows.ids, shared) | parts, encoded.general
 
 
 class PostingOrder(NamedTuple):

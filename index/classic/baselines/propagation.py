@@ -7,7 +7,7 @@ visits the cluster of each satisfied predicate and checks every conjunction's ot
 
 A conjunction costs one verification for each event that satisfies its access predicate. These costs are independent, so
 choosing the most selective literal of each conjunction is optimal. Selectivity is estimated from the subscriptions
-(`tocsin.index.block.predicates.selectivity`) or measured on a sample of events.
+or measured on a sample of events.
 
 Complexity: O(predicates of the event's keys + conjunctions in the visited clusters + conjunctions with only exclusions)
 per event. Memory: 4 bytes per key of a distinct predicate and 4 per literal of a distinct conjunction.
@@ -17,14 +17,14 @@ Supports the same subscriptions as ``kindex-dnf``. Le Subscribe's multi-attribut
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.predicates.range_bounds import RangeAxes
-from tocsin.index.block.predicates.selectivity import SelectivityEstimator
-from tocsin.index.block.predicates.vocabulary import InRange, Vocabulary
+from tocsin.index.block.predicates import selectivity
+from tocsin.index.block.predicates.vocabulary import InRange, OneOf, Predicate, Present, Term, Vocabulary
 from tocsin.index.classic.common import collector
 from tocsin.index.classic.common.clauses import Clause
 from tocsin.index.classic.common.counters import CANDIDATES, ENTRIES, READ
@@ -32,11 +32,12 @@ from tocsin.index.classic.common.dnf_engine import DnfEngine
 from tocsin.index.classic.common.event_matcher import BoundKernel, EventMatcher
 from tocsin.index.classic.common.keys import EventKeys, KeyReader, KeyTable
 from tocsin.index.classic.common.ordinals import Owners, offer_owners
+from tocsin.index.classic.common.range_axes import RangeAxes
 from tocsin.index.classic.common.ranges import Method
 from tocsin.index.columns.slices import slice_indices, starts_of
 from tocsin.index.contract.arrays import Arrays, Float64s, Int32s, Int64s, load_group
 from tocsin.index.contract.engine import Parts
-from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
 from tocsin.index.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
@@ -114,9 +115,22 @@ class Propagation(DnfEngine):
 
 
 def _estimate_selectivity(vocabulary: Vocabulary) -> Float64s:
-    predicates = list(vocabulary.predicates)
-    frequencies = SelectivityEstimator(vocabulary, RangeAxes(p for p in predicates if isinstance(p, InRange)))
-    return np.array([frequencies.of(predicate) for predicate in predicates])
+    """Estimate from the subscriptions alone, assuming that an attribute's terms are equally frequent."""
+    terms = Counter(attribute for attribute, _, _ in vocabulary.terms)
+    ranges = [p for p in vocabulary.predicates if isinstance(p, InRange)]
+    axes, time = RangeAxes(ranges), vocabulary.attributes.get(TIME_ATTRIBUTE)
+    bands = Counter(p.attribute for p in ranges if p.text and len(p.bounds) == 2)
+
+    def estimate(p: Predicate) -> float:
+        if isinstance(p, Term | OneOf):
+            return (len(p.terms) if isinstance(p, OneOf) else 1) / (terms[p.attribute] + 1)
+        if not isinstance(p, InRange) or p.attribute == time:
+            return selectivity.PRESENT if isinstance(p, Present) else 1.0
+        if p.text and len(p.bounds) == 2:
+            return max(axes.share(p), min(selectivity.SMALLEST_BAND, selectivity.HITS_PER_VALUE / bands[p.attribute]))
+        return max(axes.share(p), selectivity.SMALLEST_RANGE)
+
+    return np.array([estimate(predicate) for predicate in vocabulary.predicates])
 
 
 def _measure_selectivity(table: KeyTable, sample: EventBlock) -> Float64s:

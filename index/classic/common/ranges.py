@@ -26,9 +26,9 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.block.predicates.range_bounds import RangeAxes
 from tocsin.index.block.predicates.vocabulary import InRange
 from tocsin.index.classic.common import dates
+from tocsin.index.classic.common.range_axes import RangeAxes
 from tocsin.index.columns.byte_rows import ByteRows, compare
 from tocsin.index.columns.slices import starts_of
 from tocsin.index.columns.terms import Dictionary

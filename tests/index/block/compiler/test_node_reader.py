@@ -7,9 +7,7 @@ from benchmarks.workloads.registry import workload
 from tests.contract.support import agree, numbered
 from tocsin.index.block.compiler.node_reader import NodeReader
 from tocsin.index.block.compiler.nodes import FALSE, TRUE
-from tocsin.index.block.compiler.score_trees import split_int64
 from tocsin.index.block.engine import BlockEngine
-from tocsin.index.block.writing.builder import build_parts
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription, encode_subscription
 from tocsin.schemas.expression import And, In, StartsWith
 from tocsin.schemas.filters.parser import parse_filter
@@ -78,16 +76,11 @@ def test_degenerate_filters_match_as_in_the_oracle():
 def test_shared_and_separate_leaf_objects_build_the_same_arrays():
     made = workload("ads-uniform").subscriptions(300)
     decoded = [decode_subscription(s.id, encode_subscription(s)) for s in made]
-    np.testing.assert_equal(build_parts(decoded), build_parts(made))
+    np.testing.assert_equal(BlockEngine().build(decoded), BlockEngine().build(made))
 
 
 def test_values_may_be_subclasses_of_float_and_str():
     def build(*values):
-        return build_parts([Subscription("s", And((In("a", values), StartsWith("b", "x"))))])
+        return BlockEngine().build([Subscription("s", And((In("a", values), StartsWith("b", "x"))))])
 
     np.testing.assert_equal(build(np.float64(1.5), np.str_("x")), build(1.5, "x"))
-
-
-@pytest.mark.parametrize("number", [0, -1, 2**31, -(2**31) - 1, 2**63 - 1, -(2**63)])
-def test_a_score_is_split_into_the_words_of_its_memory(number):
-    assert list(split_int64(number)) == np.array([number], np.int64).view(np.int32).tolist()

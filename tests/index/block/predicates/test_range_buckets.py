@@ -15,11 +15,9 @@ from tocsin.index.block.chunks.range_tables import RangeTables
 from tocsin.index.block.chunks.spans import Words
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.predicates import range_buckets
-from tocsin.index.block.predicates.vocabulary import InRange
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.expression import And, Expression, In, Not, Or, Range
 from tocsin.schemas.records import Event, Subscription
-from tocsin.schemas.values import Number, Value
 
 BOUNDS = st.one_of(st.integers(0, 12), st.integers(0, 12).map(float), numbers())
 
@@ -141,8 +139,5 @@ def test_range_tables_return_the_events_inside_a_range(entries: set[Entry], aske
 
 
 def test_a_bucket_is_the_narrowest_enclosing_range_on_the_grid() -> None:
-    found: list[tuple[Value | Number | None, ...]] = []
-    for inside in (InRange(0, False, None, 3, 7, None), InRange(0, False, 4.0, None, None, None)):
-        bucket = range_buckets._bucket_of(inside, [0, 2, 4, 6, 8])
-        found.append((bucket.gt, bucket.ge, bucket.lt, bucket.le))
-    assert found == [(None, 2, None, 8), (None, 4, None, None)]
+    low, high = range_buckets.widen(np.array([[3, 4], [7, -1]]), np.array([0, 2, 4, 6, 8])).tolist()
+    assert (low, high) == ([2, 4], [8, -1])

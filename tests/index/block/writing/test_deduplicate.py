@@ -15,7 +15,6 @@ from tests.support.strategies import rich_events, rich_subscriptions
 from tocsin.index.block.chunks.spans import Words
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.block.writing import deduplicate
-from tocsin.index.block.writing.builder import build_parts
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.expression import And, Exists, Expression, In, Not, NotIn, Or, Range
 from tocsin.schemas.records import Event, Subscription
@@ -27,7 +26,7 @@ WIDE = In("w", tuple(range(60)))
 
 def lists(population: Sequence[Subscription]) -> list[list[int]]:
     """Return the lists of subscriptions that share postings."""
-    parts = build_parts(population)
+    parts = BlockEngine().build(population)
     start, ordinal = parts["owner_list_start"].tolist(), (parts["owner_list"] >> 1).tolist()
     assert {-1 - word for word in parts["record_owner"].tolist() if word < 0} == set(range(len(start) - 1))
     return [ordinal[a:b] for a, b in pairwise(start)]

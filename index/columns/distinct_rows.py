@@ -1,0 +1,49 @@
+"""Sorts and deduplicates columns of byte strings."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import numpy as np
+import numpy.typing as npt
+
+from tocsin.index.columns.byte_rows import ByteRows, Int64s
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+FEW_ROWS = 2_000
+"""Up to this many rows are handled in Python, so that a program with few subscriptions never imports Arrow's kernels."""
+
+
+def sort_order(rows: ByteRows) -> Int64s:
+    """Return the indices that sort the rows by their bytes. The sort is stable."""
+    if len(rows) <= FEW_ROWS:
+        return np.array(sorted(range(len(rows)), key=rows.to_list().__getitem__), np.int64)
+    import pyarrow.compute as pc
+
+    order: Int64s = pc.array_sort_indices(_to_arrow(rows)).to_numpy().astype(np.int64)
+    return order
+
+
+def sorted_distinct(rows: ByteRows) -> tuple[ByteRows, npt.NDArray[np.int32]]:
+    """Return the distinct rows in ascending order, and the position of each row among them."""
+    if len(rows) <= FEW_ROWS:
+        listed = rows.to_list()
+        distinct = sorted(set(listed))
+        position = dict(zip(distinct, range(len(distinct)), strict=True))
+        return ByteRows.of(distinct), np.fromiter(map(position.__getitem__, listed), np.int32, len(listed))
+    encoded = _to_arrow(rows).dictionary_encode()
+    _, offsets, data = encoded.dictionary.buffers()
+    table = ByteRows(np.frombuffer(data, np.uint8), np.frombuffer(offsets, np.int64, len(encoded.dictionary) + 1))
+    order = sort_order(table.part(0, len(table)))
+    rank = np.empty(len(order), np.int32)
+    rank[order] = np.arange(len(order), dtype=np.int32)
+    return table.take(order), rank[encoded.indices.to_numpy()]
+
+
+def _to_arrow(rows: ByteRows) -> pa.Array:
+    import pyarrow as pa
+
+    offsets = np.ascontiguousarray(rows.offsets, np.int64)
+    return pa.Array.from_buffers(pa.large_binary(), len(rows), [None, pa.py_buffer(offsets), pa.py_buffer(rows.data)])
