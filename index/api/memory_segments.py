@@ -8,12 +8,12 @@ from dataclasses import replace
 import numpy as np
 
 from tocsin.index.columns.byte_rows import ByteRows
-from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.contract.engine import Engine
+from tocsin.index.indexing.merge import merge_rows
 from tocsin.index.indexing.merge_policy import MERGED_LIMIT
 from tocsin.index.search.reader import LiveSegment
 from tocsin.index.search.split import open_matcher
-from tocsin.index.segments.building import IN_EFFECT, BuildOptions, Warn
+from tocsin.index.segments.building import BuildOptions, Warn
 from tocsin.index.segments.deletions import NO_DELETIONS, Ordinals, union_ordinals
 from tocsin.index.segments.manifest import SegmentEntry
 from tocsin.index.segments.segment import Segment, split_by_policy
@@ -30,16 +30,22 @@ def build_segments(engine: Engine, subscriptions: Sequence[Subscription], option
 
 
 def merge_segments(engine: Engine, inputs: Sequence[tuple[Segment, Ordinals]], warn: Warn) -> list[Segment]:
-    """Index the subscriptions of several segments together, without their deleted ordinals."""
-    with no_garbage_collection():
-        kept = [subscription for segment, deleted in inputs for subscription in decode_live(segment, deleted)]
-    suspects = {id_ for segment, deleted in inputs for id_ in segment.direct(deleted)}
-    return build_segments(engine, kept, replace(IN_EFFECT, suspects=suspects, warn=warn))
+    """Index the subscriptions of segments of one merge plan together, without their deleted ordinals."""
+    kept = [(segment, live_ordinals(segment, deleted)) for segment, deleted in inputs]
+    if not (kept := [(segment, ordinals) for segment, ordinals in kept if len(ordinals)]):
+        return []
+    rows, _, options = merge_rows(engine, kept, warn)
+    return [Segment.of_rows(engine, rows, options)]
+
+
+def live_ordinals(segment: Segment, deleted: Ordinals) -> Ordinals:
+    """Return the ordinals of a segment that are not deleted."""
+    return np.delete(np.arange(segment.info.count, dtype=np.uint32), deleted)
 
 
 def decode_live(segment: Segment, deleted: Ordinals) -> list[Subscription]:
     """Return the subscriptions of a segment that are not deleted."""
-    ordinals = np.delete(np.arange(segment.info.count), deleted)
+    ordinals = live_ordinals(segment, deleted)
     return segment.rows.take(ordinals).subscriptions() if len(ordinals) else []
 
 

@@ -5,22 +5,22 @@ from __future__ import annotations
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from functools import partial
 
 import msgspec
 
 from tocsin.index.alerts.state import AlertState
-from tocsin.index.api.memory_index import MemoryIndex, live_subscriptions
+from tocsin.index.api.memory_index import MemoryIndex
+from tocsin.index.api.memory_segments import live_ordinals
 from tocsin.index.contract.engine import Engine
 from tocsin.index.engines import all_engines, engine_named
 from tocsin.index.indexing.garbage import collect
+from tocsin.index.indexing.merge import merge_rows
 from tocsin.index.reference.alert_oracle import DEFAULT_GRACE
 from tocsin.index.search.reader import IndexReader, LiveSegment, Snapshot
-from tocsin.index.segments.building import IN_EFFECT
 from tocsin.index.segments.deletions import write_deletions
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry, VersionTaken, latest, latest_version, publish
-from tocsin.index.segments.segment import write_segment
+from tocsin.index.segments.segment import write_stored
 from tocsin.index.storage import files
 from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, write_arrays
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -137,8 +137,8 @@ def _write(layout: IndexDirectory, live: LiveSegment, engine: Engine, base: Mani
     # A saved index has one shard, and a segment's file records its shard.
     if info.shard or (info.outdated and live.segment.has_other_words):
         warn = partial(warnings.warn, category=RuntimeWarning, stacklevel=1)
-        options = replace(IN_EFFECT, suspects=live.segment.direct(live.dead), warn=warn)
-        return SegmentEntry(write_segment(layout, engine, live_subscriptions(live), options=options))
+        rows, _, options = merge_rows(engine, [(live.segment, live_ordinals(live.segment, live.dead))], warn)
+        return SegmentEntry(write_stored(layout, engine, rows, options=options))
     if all(entry.segment != info for entry in base.segments):
         files.write_new(layout.segment(info.name), [live.segment.file.raw.data])
     return write_deletions(layout, info, live.dead)

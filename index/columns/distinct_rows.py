@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 FEW_ROWS = 2_000
-"""Up to this many rows are handled in Python, so that a program with few subscriptions never imports Arrow's kernels."""
+"""Up to this many rows are handled in Python, so that a small program never imports Arrow's kernels."""
 
 
 def sort_order(rows: ByteRows) -> Int64s:

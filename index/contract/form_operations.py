@@ -93,6 +93,13 @@ def repeat_form(
     return number_nodes(draft)
 
 
+def false_form(count: int) -> Form:
+    """Return the form of ``count`` subscriptions that never match."""
+    none, start = np.zeros(0, np.int32), np.zeros(1, np.int64)
+    row_start, priority = np.zeros(count + 1, np.int64), np.zeros(count, np.int64)
+    return Form(ByteRows.of([]), np.zeros(0, np.uint8), start, none, row_start, start, none, priority)
+
+
 def sort_lists(draft: Form) -> None:
     """Sort the values of each list in place, with their weights. Raise ValueError if a list has a value twice."""
     lengths = np.diff(draft.node_start) - 1
@@ -159,7 +166,7 @@ def _select(start: Int64s, chosen: npt.NDArray[np.integer]) -> tuple[Int64s, Int
 
 
 def _renumber(argument: Int32s, position: npt.NDArray[np.integer], first_node: int) -> Int32s:
-    """Return arguments in which value ``v`` has become ``position[v]``, and node ``n`` has become ``first_node + n``."""
+    """Return arguments in which value ``v`` has become ``position[v]``, and node ``n`` ``first_node + n``."""
     result, is_value = argument + np.int32(first_node), argument < 0
     result[is_value] = ~position[~argument[is_value]]
     return result

@@ -8,17 +8,18 @@ from dataclasses import dataclass, replace
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.columns.byte_rows import Int64s
-from tocsin.index.columns.gc_pause import no_garbage_collection
+from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.contract.engine import Engine
 from tocsin.index.indexing.apply_deletes import discard
 from tocsin.index.indexing.merge_policy import MergePlan
 from tocsin.index.search.merged_matches import merged_order
 from tocsin.index.segments import statistics_store
-from tocsin.index.segments.building import IN_EFFECT, Warn, log_warning
+from tocsin.index.segments.batch import is_compiling
+from tocsin.index.segments.building import IN_EFFECT, BuildOptions, Warn, log_warning
+from tocsin.index.segments.content import with_forms
 from tocsin.index.segments.deletions import Ordinals, read_deletions, write_deletions
 from tocsin.index.segments.manifest import Manifest, SegmentEntry, VersionTaken, latest, publish
-from tocsin.index.segments.segment import Segment, SegmentInfo, StoredSubscriptions, write_rows
+from tocsin.index.segments.segment import Segment, SegmentInfo, StoredSubscriptions, write_stored
 from tocsin.index.segments.word_analyser import check_analyser
 from tocsin.index.storage import files
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -96,20 +97,48 @@ def _write(layout: IndexDirectory, inputs: Sequence[SegmentEntry], engine: Engin
         return MergeResult(None, alive, [np.zeros(0, np.int64) for _ in inputs])
     [shard] = {entry.segment.shard for entry, kept in zip(inputs, alive, strict=True) if len(kept)}
     opened = [(_open_checked(layout, entry), kept) for entry, kept in zip(inputs, alive, strict=True) if len(kept)]
-    rows = StoredSubscriptions.concatenate([_select_rows(segment.rows, kept) for segment, kept in opened])
-    suspects = {id_ for segment, _ in opened for id_ in segment.direct()}
+    rows, order, options = merge_rows(engine, opened, warn)
     del opened  # unmaps the inputs before the build
-    # Merge by id, reusing the match merger with a single event, no top-k limit and equal scores.
-    starts = np.column_stack([bounds[:-1], bounds[1:]])
-    order = merged_order(starts, np.zeros(len(rows), np.int64), rows.ids, np.zeros(1, np.int32))
-    rows = rows.take(order)
-    with no_garbage_collection():
-        subscriptions = rows.subscriptions()
-    options = replace(IN_EFFECT, suspects=suspects, warn=warn)
-    info = write_rows(layout, engine, subscriptions, rows, statistics_store.read_total(layout), shard, options)
+    info = write_stored(layout, engine, rows, statistics_store.read_total(layout), shard, options)
     place = np.empty(len(order), np.int64)
     place[order] = np.arange(len(order))
     return MergeResult(info, alive, np.split(place, bounds[1:-1]))
+
+
+def merge_rows(
+    engine: Engine, inputs: Sequence[tuple[Segment, Ordinals]], warn: Warn
+) -> tuple[StoredSubscriptions, Int64s, BuildOptions]:
+    """Merge the given ordinals of verified segments by id.
+
+    The inputs' forms are concatenated. Only an input without a current form is decoded and compiled.
+
+    Returns
+    -------
+    rows, order, options
+        The merged rows; the position of each among the given ordinals of all inputs; and the options for their build.
+    """
+    tables, chosen, first = [], [], 0
+    for segment, kept in inputs:
+        rows = segment.compiled_rows() if is_compiling(engine) else segment.rows
+        if rows.form is None:  # a deleted subscription may be one that the engine fails for
+            rows, kept = with_forms(engine, _select_rows(rows, kept)), np.arange(len(kept), dtype=np.uint32)
+        tables.append(rows)
+        chosen.append(first + kept.astype(np.int64))
+        first += len(rows)
+    order = _order_by_id([rows.ids for rows in tables], chosen)
+    suspects = {id_ for segment, _ in inputs for id_ in segment.direct()}
+    merged = StoredSubscriptions.concatenate(tables, np.concatenate(chosen)[order])
+    return merged, order, replace(IN_EFFECT, suspects=suspects, warn=warn)
+
+
+def _order_by_id(ids: Sequence[ByteRows], chosen: Sequence[Int64s]) -> Int64s:
+    """Merge by id, reusing the match merger with a single event, no top-k limit and equal scores."""
+    bounds = np.cumsum([0, *map(len, chosen)])
+    kept = ByteRows.concatenate(ids)
+    if bounds[-1] < len(kept):
+        kept = kept.take(np.concatenate(chosen))
+    starts = np.column_stack([bounds[:-1], bounds[1:]])
+    return merged_order(starts, np.zeros(len(kept), np.int64), kept, np.zeros(1, np.int32))
 
 
 def _lists_segment(manifest: Manifest, info: SegmentInfo) -> bool:

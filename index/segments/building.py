@@ -14,11 +14,14 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import NamedTuple
 
 from tocsin.index.contract.engine import Engine, EstimatingEngine, Parts, SelectiveEngine
+from tocsin.index.contract.form import CompilingEngine, Form
 from tocsin.index.logic.scopes import reject_scope
 from tocsin.index.observed.statistics import EventStatistics
+from tocsin.index.segments.batch import Batch, is_compiling
 from tocsin.index.segments.split import Group, Split
 from tocsin.schemas.codecs.wire_subscription import run_end_subscription
 from tocsin.schemas.errors import TocsinError, ValidationError, first_line
@@ -62,6 +65,7 @@ class BuildOptions:
         Told of each directly evaluated subscription that was not a suspect, and of a failing combination.
     advance
         Called whenever the build reads a subscription: with 1 when the engine first reads it, otherwise with 0.
+        Subscriptions that come with their form are reported in one call.
     """
 
     is_in_effect: Callable[[Subscription], bool] = lambda _: False
@@ -86,9 +90,15 @@ class Build(NamedTuple):
 
 
 def build(
-    engine: Engine, subscriptions: Sequence[Subscription], statistics: EventStatistics | None, options: BuildOptions
+    engine: Engine,
+    subscriptions: Sequence[Subscription],
+    statistics: EventStatistics | None,
+    options: BuildOptions,
+    suspects: Sequence[int] | None = None,
 ) -> Build:
     """Build subscriptions that are sorted by id. Finding k culprits among n takes about 2k log(n / k) builds.
+
+    A `Batch` keeps the form that is compiled for it. ``suspects`` are the ordinals of ``options.suspects``, if known.
 
     Raises
     ------
@@ -99,13 +109,15 @@ def build(
     """
     if not (statistics is not None and statistics.events and isinstance(engine, EstimatingEngine)):
         statistics = None
-    search = _Bisection(engine, subscriptions, options)
+    search = _Bisection(engine, Batch.of(subscriptions), options)
     if options.suspects:
-        search.bisect([ordinal for ordinal, s in enumerate(subscriptions) if s.id in options.suspects])
+        search.bisect(suspects if suspects is not None else _find_ids(subscriptions, options.suspects))
     groups: list[Group] = []
     # A round that does not end the loop has found another culprit, so the next one has fewer ordinals.
     while ordinals := search.remaining():
         if (parts := search.attempt(ordinals, statistics)) is not None:
+            if not search.culprits:
+                return Build(parts, statistics)
             groups = [Group.of(ordinals, parts)]
             break
         # Start with all of them again: the cause may be the statistics, or may have passed.
@@ -124,6 +136,20 @@ def build(
     for warning in split.describe({id_: reason for id_, reason in reasons.items() if id_ not in options.suspects}):
         options.warn(warning)
     return Build(split, statistics)
+
+
+def _find_ids(subscriptions: Sequence[Subscription], ids: Collection[str]) -> list[int]:
+    return [ordinal for ordinal, subscription in enumerate(subscriptions) if subscription.id in ids]
+
+
+def try_compile(engine: CompilingEngine, batch: Batch) -> Form | None:
+    """Give a batch its form and return it, or return None if the engine fails. `build` then finds the cause."""
+    try:
+        return batch.compile(engine)
+    except Exception as error:
+        if _is_host_error(error):
+            raise
+        return None
 
 
 def find_build_error(engine: Engine, subscription: Subscription) -> ValidationError | None:
@@ -153,7 +179,7 @@ def check_engine_works(engine: Engine) -> None:
 class _Bisection:
     """The search for the subscriptions that fail a build on their own. ``culprits`` has their errors by ordinal."""
 
-    def __init__(self, engine: Engine, subscriptions: Sequence[Subscription], options: BuildOptions) -> None:
+    def __init__(self, engine: Engine, subscriptions: Batch, options: BuildOptions) -> None:
         self._engine = engine
         self._subscriptions = subscriptions
         self._options = options
@@ -168,9 +194,9 @@ class _Bisection:
 
     def attempt(self, ordinals: Sequence[int], statistics: EventStatistics | None = None) -> Parts | None:
         """Build some of the subscriptions. Return None if the engine fails."""
-        chosen = self._options.track([self._subscriptions[ordinal] for ordinal in ordinals], 1)
+        is_whole = len(ordinals) == len(self._subscriptions)
         try:
-            _check_scopes(self._engine, self._subscriptions, ordinals)
+            chosen = self._prepare(self._subscriptions if is_whole else self._subscriptions.take(ordinals))
             if statistics is not None and isinstance(self._engine, EstimatingEngine):
                 return self._engine.build(chosen, statistics)
             return self._engine.build(chosen)
@@ -181,6 +207,20 @@ class _Bisection:
             self._refusal = ValidationError(*error.args) if type(error) is ValidationError else None
             self.last_cause = _describe(error)
             return None
+
+    def _prepare(self, batch: Batch) -> Sequence[Subscription]:
+        """Return what the engine builds from: a batch with its form, or a list."""
+        engine, advance = self._engine, self._options.advance
+        if not getattr(engine, "applies_scopes", False):  # it may ignore scopes
+            for subscription in batch:
+                reject_scope(engine.name, subscription)
+        if not is_compiling(engine):
+            return self._options.track(batch[:], 1)
+        if advance is not None and batch.form is not None:
+            advance(len(batch))
+        batch.compile(engine, advance and partial(advance, 1))
+        batch.advance = advance and partial(advance, 0)
+        return batch
 
     def bisect(self, ordinals: Sequence[int]) -> list[Group]:
         """Halve the ordinals until each part builds or is one culprit. Return the parts that were built."""
@@ -224,13 +264,6 @@ class _Tracked(list[Subscription]):
         for subscription in super().__iter__():
             advance(weight)
             yield subscription
-
-
-def _check_scopes(engine: Engine, subscriptions: Sequence[Subscription], ordinals: Sequence[int]) -> None:
-    """Keep scopes from an engine that does not declare that it applies them, because it may ignore them."""
-    if not getattr(engine, "applies_scopes", False):
-        for ordinal in ordinals:
-            reject_scope(engine.name, subscriptions[ordinal])
 
 
 def _supports(engine: Engine, subscription: Subscription) -> bool:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from itertools import chain
 
 import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
-from tocsin.index.storage.packed_rows import PackedRows
+from tocsin.index.storage.packed_rows import PackedRows, blocks_of
 from tocsin.schemas.records import Subscription
 
 
@@ -19,11 +20,17 @@ def row_digests(rows: StoredSubscriptions, ordinals: npt.NDArray[np.integer]) ->
     Equal digests mean equal subscriptions. The reverse can fail, because a release may encode a field differently.
     """
     bodies = rows.bodies.gather(ordinals) if isinstance(rows.bodies, PackedRows) else rows.bodies.take(ordinals)
-    others: tuple[ByteRows, ...] = rows.ids, rows.labels, rows.topic_rows, rows.policy_rows
-    digests = np.isin(ordinals, rows.paused).astype(np.uint64)
-    for column in (bodies, *(column.take(ordinals) for column in others)):
-        digests = _mix(_mix(digests) ^ column.hashes())
-    return (digests >> np.uint64(1)).astype(np.int64)
+    hashes = (column.take(ordinals).hashes() for column in _other_columns(rows))
+    return _combine(np.isin(ordinals, rows.paused), [bodies.hashes(), *hashes])
+
+
+def total_digest(rows: StoredSubscriptions) -> int:
+    """Return the XOR of the `row_digests` of all rows."""
+    is_paused = np.zeros(len(rows), np.bool_)
+    is_paused[rows.paused] = True
+    bodies = np.concatenate([np.zeros(0, np.uint64), *(block.hashes() for block in blocks_of(rows.bodies))])
+    hashes = chain([bodies], (column.hashes() for column in _other_columns(rows)))
+    return int(np.bitwise_xor.reduce(_combine(is_paused, hashes)))
 
 
 def digests_of(subscriptions: Sequence[Subscription]) -> list[int]:
@@ -35,6 +42,17 @@ def digests_of(subscriptions: Sequence[Subscription]) -> list[int]:
             digests[places] = row_digests(rows, np.arange(len(places)))
     found: list[int] = digests.tolist()
     return found
+
+
+def _other_columns(rows: StoredSubscriptions) -> tuple[ByteRows, ...]:
+    return rows.ids, rows.labels, rows.topic_rows, rows.policy_rows
+
+
+def _combine(is_paused: npt.NDArray[np.bool_], columns: Iterable[npt.NDArray[np.uint64]]) -> Int64s:
+    digests = is_paused.astype(np.uint64)
+    for hashes in columns:
+        digests = _mix(_mix(digests) ^ hashes)
+    return (digests >> np.uint64(1)).astype(np.int64)
 
 
 def _mix(values: npt.NDArray[np.uint64]) -> npt.NDArray[np.uint64]:

@@ -8,6 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.columns.distinct_rows import sorted_distinct
 from tocsin.schemas.alerts import AlertPolicy, decode_policy, is_scoped_policy
 
 
@@ -46,13 +47,15 @@ class KeyShapes(NamedTuple):
     @classmethod
     def of(cls, policies: ByteRows) -> KeyShapes:
         """Read a column of encoded policies."""
-        stored = policies.to_list()
+        distinct, position = sorted_distinct(policies)
         numbers: dict[KeyShape, int] = {}
-        codes = {}
-        for encoded in dict.fromkeys(stored):
-            shape = KeyShape.of(decode_policy(encoded), is_scoped_policy(encoded))
-            codes[encoded] = numbers.setdefault(shape, len(numbers))
-        return cls(list(numbers), np.fromiter(map(codes.__getitem__, stored), np.int32, len(stored)))
+        shapes = (KeyShape.of(decode_policy(encoded), is_scoped_policy(encoded)) for encoded in distinct)
+        codes = np.array([numbers.setdefault(shape, len(numbers)) for shape in shapes], np.int32)
+        return cls(list(numbers), codes[position])
+
+    def filtering_ends(self) -> npt.NDArray[np.int64]:
+        """Return the ordinals whose shape `KeyShape.filters_ends`."""
+        return np.array([shape.filters_ends for shape in self.shapes], np.bool_)[self.codes].nonzero()[0]
 
     @property
     def attributes(self) -> frozenset[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from tocsin.index.columns.byte_rows import ByteRows
-from tocsin.index.storage.packed_rows import PackedRows
+from tocsin.index.storage.packed_rows import PackedRows, contains_any
 from tocsin.schemas.functions.structure import METADATA
 
 NOTE = "record_metadata"
@@ -19,7 +19,7 @@ def metadata_note(bodies: PackedRows | ByteRows, policies: ByteRows | None = Non
     Searching the encoded bodies finds a name in any predicate of any engine. A false positive costs only time.
     """
     keys = b"" if policies is None else policies.data.tobytes()
-    return {NOTE: "1"} if PackedRows.packed(bodies).contains_any(_NAMES) or any(n in keys for n in _NAMES) else {}
+    return {NOTE: "1"} if contains_any(bodies, _NAMES) or any(n in keys for n in _NAMES) else {}
 
 
 def needs_metadata(notes: Mapping[str, str]) -> bool:

@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
 import msgspec
-import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.contract.engine import Engine, Parts
-from tocsin.index.observed.statistics import EventStatistics, decode, encode
-from tocsin.index.segments.building import NEW, BuildOptions, build
+from tocsin.index.observed.statistics import EventStatistics, decode
+from tocsin.index.segments import stored_form
+from tocsin.index.segments.building import NEW, BuildOptions
+from tocsin.index.segments.content import (
+    SHARD,
+    STATISTICS,
+    STATISTICS_FROM,
+    STEMMER,
+    WORD_RULES,
+    build_content,
+)
+from tocsin.index.segments.digests import total_digest
 from tocsin.index.segments.record_metadata import metadata_note
 from tocsin.index.segments.split import ENGINE_SUFFIX, Split, arrays_below
 from tocsin.index.segments.stored_subscriptions import (
@@ -25,8 +34,7 @@ from tocsin.index.segments.stored_subscriptions import (
     read_rows,
     to_arrays,
 )
-from tocsin.index.segments.until_index import build_until_index
-from tocsin.index.segments.word_usage import stemmer_for, uses_words, without_stems
+from tocsin.index.segments.word_usage import NO_STEMMER, uses_words
 from tocsin.index.storage import files
 from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, pack_arrays, write_arrays
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -52,6 +60,7 @@ __all__ = [
     "split_by_policy",
     "write_rows",
     "write_segment",
+    "write_stored",
 ]
 
 KIND = "segment"
@@ -66,6 +75,7 @@ class SegmentInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     ``checksum`` covers the whole file. ``word_rules`` is the `tocsin.schemas.functions.words.REVISION` that split the
     segment's keywords, and ``stemmer`` the version of PyStemmer, if they have stems. ``alerts`` is set if its
     subscriptions have alert policies. Either all of them do or none, because those that do are matched without top-k.
+    ``has_form`` is set if it stores its compiled form.
     """
 
     name: str
@@ -76,6 +86,7 @@ class SegmentInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     word_rules: int = 1
     alerts: bool = False
     stemmer: str = ""
+    has_form: bool = False
 
     @property
     def outdated(self) -> bool:
@@ -88,20 +99,8 @@ class SegmentInfo(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.stemmer != "" and not stems.version()
 
 
-STATISTICS = "statistics/data"
-"""Name of the array that holds the `EventStatistics` used to build the segment."""
-
-STATISTICS_FROM = 10_000
-"""Segments with fewer subscriptions do not store their statistics, which can take a few hundred kilobytes."""
-
-SHARD = "shard"
-"""The file note that holds the shard number. It is omitted for shard 0."""
-
-WORD_RULES = "word_rules"
-"""The file note that holds `SegmentInfo.word_rules`. Files of formats 1 to 5 do not have it."""
-
-STEMMER = "stemmer"
-"""The file note that holds `SegmentInfo.stemmer`, unless that is empty."""
+DIGEST = "digest"
+"""The file note that holds `Segment.digest`. Segments that are built in memory, and earlier formats, do not have it."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -136,6 +135,23 @@ class Segment:
         """Whether its index may hold words that this process defines differently, and so must not be searched."""
         return self.info.lacks_stemmer or (self.info.outdated and uses_words(self.rows))
 
+    @cached_property
+    def digest(self) -> int:
+        """The XOR of the `tocsin.index.segments.digests.row_digests` of all rows, including deleted ones."""
+        return int(self.file.notes[DIGEST]) if DIGEST in self.file.notes else total_digest(self.rows)
+
+    def compiled_rows(self) -> StoredSubscriptions:
+        """Return the rows of a verified file, with their forms if this process would compile the same."""
+        is_current = (
+            self.file.notes.get(stored_form.NOTE) == stored_form.compiler_note()
+            and self.info.word_rules == REVISION
+            and self.info.stemmer in ("", stems.version() or NO_STEMMER)
+        )
+        if not is_current:
+            return self.rows
+        form, until_form = (stored_form.read_form(self.file, name) for name in (stored_form.FILTERS, stored_form.UNTIL))
+        return replace(self.rows, form=form, until_form=until_form)
+
     def direct(self, deleted: Container[object] = ()) -> dict[str, str]:
         """Return the ids that are evaluated directly, each with the reason, except for the ``deleted`` ordinals."""
         reasons = {} if self.split is None else self.split.direct
@@ -168,7 +184,12 @@ class Segment:
     def build(cls, engine: Engine, subscriptions: Iterable[Subscription], options: BuildOptions = NEW) -> Segment:
         """Build a segment in memory. The arguments and errors are those of `write_segment`."""
         ordered = sorted(subscriptions, key=lambda s: s.id)
-        return cls.of_content(*_build_content(engine, ordered, StoredSubscriptions.of(ordered), None, 0, options))
+        return cls.of_content(*build_content(engine, StoredSubscriptions.of(ordered), ordered, None, 0, options))
+
+    @classmethod
+    def of_rows(cls, engine: Engine, rows: StoredSubscriptions, options: BuildOptions = NEW) -> Segment:
+        """Build a segment in memory. The arguments and errors are those of `write_stored`."""
+        return cls.of_content(*build_content(engine, rows, None, None, 0, options))
 
     @classmethod
     def without_index(cls, engine: Engine, subscriptions: Sequence[Subscription]) -> Segment:
@@ -189,9 +210,7 @@ class Segment:
     @classmethod
     def _from_file(cls, name: str, file: ArrayFile) -> Segment:
         rows = read_rows(file)
-        shard, word_rules = int(file.notes.get(SHARD, 0)), int(file.notes.get(WORD_RULES, 1))
-        alerts, stemmer = rows.policies is not None, file.notes.get(STEMMER, "")
-        info = SegmentInfo(name, file.bytes, len(rows), file.checksum, shard, word_rules, alerts, stemmer)
+        info = _describe(name, file.bytes, file.checksum, file.notes, rows)
         engine = file.notes["engine"].removesuffix(ENGINE_SUFFIX)
         return cls(info, engine, rows, arrays_below(file.arrays, "engine/"), file, Split.from_arrays(file.arrays))
 
@@ -254,40 +273,42 @@ def write_rows(
 
     ``statistics`` are passed to an engine that uses them, and stored in segments of at least `STATISTICS_FROM` rows.
     """
-    if not len(rows) or not rows.ids.ascending():
-        raise ValueError("a segment needs at least one subscription and distinct ids")
-    layout = IndexDirectory.of(directory)
-    layout.create()
-    name = files.unique_name()
-    notes, arrays = _build_content(engine, subscriptions, rows, statistics, shard, options)
-    notes |= metadata_note(rows.bodies, rows.policies)
-    length, checksum = write_arrays(layout.segment(name), KIND, notes, arrays)
-    return SegmentInfo(
-        name, length, len(rows), checksum, shard, REVISION, rows.policies is not None, notes.get(STEMMER, "")
-    )
+    return _write(IndexDirectory.of(directory), engine, rows, subscriptions, statistics, shard, options)
 
 
-def _build_content(
+def write_stored(
+    directory: AnyPath | IndexDirectory,
     engine: Engine,
-    subscriptions: Sequence[Subscription],
     rows: StoredSubscriptions,
+    statistics: EventStatistics | None = None,
+    shard: int = 0,
+    options: BuildOptions = NEW,
+) -> SegmentInfo:
+    """Write a segment like `write_rows`. The rows are decoded only if the engine cannot build from their form."""
+    return _write(IndexDirectory.of(directory), engine, rows, None, statistics, shard, options)
+
+
+def _write(
+    layout: IndexDirectory,
+    engine: Engine,
+    rows: StoredSubscriptions,
+    subscriptions: Sequence[Subscription] | None,
     statistics: EventStatistics | None,
     shard: int,
     options: BuildOptions,
-) -> tuple[dict[str, str], dict[str, npt.NDArray[Any]]]:
-    """Return the notes and the arrays of a segment."""
-    stemmer = stemmer_for(rows, subscriptions)
-    if stemmer and not stems.version():
-        subscriptions = without_stems(subscriptions)
-    content, statistics = build(engine, subscriptions, statistics, options)
-    if isinstance(content, Split):
-        name, arrays = engine.name + ENGINE_SUFFIX, content.to_arrays()
-    else:
-        name, arrays = engine.name, {f"engine/{part}": array for part, array in content.items()}
-    if rows.policies is not None:
-        arrays |= build_until_index(engine, subscriptions, statistics, options)
-    if statistics is not None and len(rows) >= STATISTICS_FROM:
-        arrays[STATISTICS] = np.frombuffer(encode(statistics), np.uint8)
-    notes = {"engine": name, WORD_RULES: str(REVISION)} | ({SHARD: str(shard)} if shard else {})
-    notes |= {STEMMER: stemmer} if stemmer else {}
-    return notes, arrays | to_arrays(rows)
+) -> SegmentInfo:
+    if not len(rows) or not rows.ids.ascending():
+        raise ValueError("a segment needs at least one subscription and distinct ids")
+    layout.create()
+    name = files.unique_name()
+    notes, arrays = build_content(engine, rows, subscriptions, statistics, shard, options)
+    notes |= metadata_note(rows.bodies, rows.policies) | {DIGEST: str(total_digest(rows))}
+    return _describe(name, *write_arrays(layout.segment(name), KIND, notes, arrays), notes, rows)
+
+
+def _describe(
+    name: str, length: int, checksum: int, notes: Mapping[str, str], rows: StoredSubscriptions
+) -> SegmentInfo:
+    shard, word_rules = int(notes.get(SHARD, 0)), int(notes.get(WORD_RULES, 1))
+    alerts, stemmer = rows.policies is not None, notes.get(STEMMER, "")
+    return SegmentInfo(name, length, len(rows), checksum, shard, word_rules, alerts, stemmer, stored_form.NOTE in notes)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from typing import Any, Literal, NamedTuple
 
@@ -12,6 +12,10 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.columns.distinct_rows import sort_order
+from tocsin.index.columns.gc_pause import no_garbage_collection
+from tocsin.index.contract.form import Form
+from tocsin.index.contract.form_operations import concatenate_forms, false_form
 from tocsin.index.segments.key_shapes import KeyShapes
 from tocsin.index.segments.shared_leaves import SharedLeaves
 from tocsin.index.segments.stored_expression import MAX_SHALLOW_BYTES, StoredExpression, from_stored, to_stored
@@ -85,6 +89,10 @@ class StoredSubscriptions:
         The alert policies as `encode_policy` writes them, or None if no subscription has one.
     paused
         The ordinals of the paused subscriptions, ascending.
+    form
+        The compiled subscriptions, if they are at hand. The rows of an open segment have none; a merge reads it.
+    until_form
+        Likewise the filters that end their runs. A subscription without one has a row that is false.
     """
 
     ids: ByteRows
@@ -93,6 +101,8 @@ class StoredSubscriptions:
     topics: ByteRows | None = None
     policies: ByteRows | None = None
     paused: npt.NDArray[np.uint32] = field(default_factory=lambda: np.zeros(0, np.uint32))
+    form: Form | None = None
+    until_form: Form | None = None
 
     @classmethod
     def of(cls, subscriptions: Sequence[Subscription]) -> StoredSubscriptions:
@@ -104,7 +114,7 @@ class StoredSubscriptions:
             raise ValueError("subscriptions with alert policies need segments of their own; see split_by_policy")
         return cls(
             ByteRows.of([s.id.encode() for s in subscriptions]),
-            PackedRows.of([_encode_body(s) for s in subscriptions]),
+            PackedRows.of([encode_body(s) for s in subscriptions]),
             ByteRows.of([_labels_encoder.encode(s.labels) if s.labels else b"" for s in subscriptions]),
             ByteRows.of([(s.topic or "").encode() for s in subscriptions]) if has_topics else None,
             ByteRows.of(list(map(cache(encode_policy), policies, is_scoped))) if policies else None,
@@ -112,22 +122,31 @@ class StoredSubscriptions:
         )
 
     @classmethod
-    def concatenate(cls, tables: Sequence[StoredSubscriptions]) -> StoredSubscriptions:
-        """Concatenate several tables."""
+    def concatenate(
+        cls, tables: Sequence[StoredSubscriptions], rows: npt.NDArray[np.integer] | None = None
+    ) -> StoredSubscriptions:
+        """Concatenate several tables. ``rows`` selects and orders the rows of the result; None keeps all."""
         has_topics = any(t.topics is not None for t in tables)
         policies = [t.policies for t in tables if t.policies is not None]
         if 0 < len(policies) < len(tables):
             raise ValueError("segments with alert policies cannot be merged with others")
         starts = np.cumsum([0, *map(len, tables)])
         paused = [start + t.paused for start, t in zip(starts, tables, strict=False)]
-        return cls(
+        plain = [t.bodies for t in tables if isinstance(t.bodies, ByteRows)]
+        is_plain = rows is not None and len(plain) == len(tables)  # they are compressed once, in their final order
+        joined = cls(
             ByteRows.concatenate([t.ids for t in tables]),
-            PackedRows.concatenate([t.bodies for t in tables]),
+            ByteRows.concatenate(plain) if is_plain else PackedRows.concatenate([t.bodies for t in tables]),
             ByteRows.concatenate([t.labels for t in tables]),
             ByteRows.concatenate([t.topic_rows for t in tables]) if has_topics else None,
             ByteRows.concatenate(policies) if policies else None,
             np.concatenate([starts[:0], *paused]).astype(np.uint32),
         )
+        until_form = None
+        if any(t.until_form is not None for t in tables):
+            until_form = _join_forms([t.until_form if t.has_until else false_form(len(t)) for t in tables], rows)
+        joined = joined if rows is None else joined.take(rows)
+        return replace(joined, form=_join_forms([t.form for t in tables], rows), until_form=until_form)
 
     def __len__(self) -> int:
         return len(self.ids)
@@ -147,16 +166,36 @@ class StoredSubscriptions:
         """What the policies read from an event."""
         return KeyShapes.of(ByteRows.of([]) if self.policies is None else self.policies)
 
+    @property
+    def has_until(self) -> bool:
+        """Whether some policy filters the events that end its runs."""
+        return self.policies is not None and any(shape.filters_ends for shape in self.key_shapes.shapes)
+
+    def ordinals_of(self, ids: Iterable[str]) -> list[int]:
+        """Return the ordinals of those ids that the table has, ascending."""
+        wanted = [id_.encode() for id_ in ids]
+        return sorted(k for k in self.ids.find(ByteRows.of(wanted)).tolist() if k >= 0) if wanted else []
+
     def validity_periods(self) -> Iterator[tuple[int | None, int | None]]:
         """Yield each subscription's ``not_before`` and ``not_after``, without decoding its expression."""
         return ((body.not_before, body.not_after) for body in map(_raw_body_decoder.decode, self.bodies))
 
     def take(self, ordinals: npt.NDArray[np.integer]) -> StoredSubscriptions:
         """Copy the given rows, in the given order."""
-        ids, bodies, labels = self.ids.take(ordinals), self.bodies.take(ordinals), self.labels.take(ordinals)
+        form, until_form = (_join_forms([own], ordinals) for own in (self.form, self.until_form))
+        return replace(self._take_with(self.bodies.take(ordinals), ordinals), form=form, until_form=until_form)
+
+    def decode(self, ordinals: npt.NDArray[np.integer]) -> list[Subscription]:
+        """Decode the given rows."""
+        bodies = self.bodies.gather(ordinals) if isinstance(self.bodies, PackedRows) else self.bodies.take(ordinals)
+        with no_garbage_collection():
+            return self._take_with(bodies, ordinals).subscriptions()
+
+    def _take_with(self, bodies: PackedRows | ByteRows, ordinals: npt.NDArray[np.integer]) -> StoredSubscriptions:
+        labels = self.labels.take(ordinals) if len(self.labels.data) else _empty_rows(len(ordinals))
         topics, policies = (None if rows is None else rows.take(ordinals) for rows in (self.topics, self.policies))
-        paused = np.flatnonzero(np.isin(ordinals, self.paused)).astype(np.uint32)
-        return StoredSubscriptions(ids, bodies, labels, topics, policies, paused)
+        paused = np.isin(ordinals, self.paused).nonzero()[0].astype(np.uint32) if len(self.paused) else self.paused
+        return StoredSubscriptions(self.ids.take(ordinals), bodies, labels, topics, policies, paused)
 
     def subscription(self, ordinal: int) -> Subscription:
         """Decode one subscription."""
@@ -203,7 +242,17 @@ class StoredSubscriptions:
         return found
 
 
-def _encode_body(s: Subscription) -> bytes:
+def id_order(ids: ByteRows) -> npt.NDArray[np.int64]:
+    """Return the indices that sort ids as a segment does. The sort is stable."""
+    return sort_order(ids)
+
+
+def _join_forms(forms: Sequence[Form | None], rows: npt.NDArray[np.integer] | None) -> Form | None:
+    known = [form for form in forms if form is not None]
+    return concatenate_forms(known, rows) if known and len(known) == len(forms) else None
+
+
+def encode_body(s: Subscription) -> bytes:
     """Encode a subscription's body.
 
     Measuring the depth of every tree would cost as much as encoding it. The depth is therefore measured only if the

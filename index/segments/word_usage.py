@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import msgspec
+import numpy as np
 
+from tocsin.index.columns.distinct_rows import sorted_distinct
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
-from tocsin.index.storage.packed_rows import PackedRows
+from tocsin.index.storage.packed_rows import contains_any
+from tocsin.schemas.alerts import decode_policy
 from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Derive, Not, Or
@@ -27,15 +30,23 @@ _STEM_MARKS = (b"\xa6derive\xa4stem", b'"derive":"stem"')
 def uses_words(rows: StoredSubscriptions) -> bool:
     """Return whether a subscription may test words. A false positive costs only time."""
     has_until = rows.policies is not None and any(shape.has_until for shape in rows.key_shapes.shapes)
-    return has_until or PackedRows.packed(rows.bodies).contains_any(_WORD_MARKS + _STEM_MARKS)
+    return has_until or contains_any(rows.bodies, _WORD_MARKS + _STEM_MARKS)
 
 
 def stemmer_for(rows: StoredSubscriptions, subscriptions: Sequence[Subscription]) -> str:
     """Return the version of the stemmer that a segment records, or the empty string if no subscription needs one."""
-    in_policy = rows.policies is not None and b"stem" in rows.policies.data.tobytes().lower()
-    if (in_policy or PackedRows.packed(rows.bodies).contains_any(_STEM_MARKS)) and any(map(uses_stems, subscriptions)):
-        return stems.version() or NO_STEMMER
-    return ""
+    candidates: Iterable[Subscription] = ()
+    if contains_any(rows.bodies, _STEM_MARKS):
+        candidates = subscriptions
+    elif rows.policies is not None and b"stem" in rows.policies.data.tobytes().lower():
+        distinct, position = sorted_distinct(rows.policies)
+        samples = np.unique(position, return_index=True)[1].tolist()
+        candidates = (subscriptions[k] for k, policy in zip(samples, distinct, strict=True) if _may_stem(policy))
+    return (stems.version() or NO_STEMMER) if any(map(uses_stems, candidates)) else ""
+
+
+def _may_stem(policy: bytes) -> bool:
+    return "stem" in (decode_policy(policy).until or "").lower()
 
 
 def uses_stems(subscription: Subscription) -> bool:

@@ -15,6 +15,7 @@ corruption.
 
 from __future__ import annotations
 
+import math
 import struct
 import zlib
 from collections.abc import Mapping
@@ -230,7 +231,7 @@ def _read_contents(path: Location, raw: npt.NDArray[np.uint8]) -> tuple[int, byt
 
 def _view(raw: npt.NDArray[np.uint8], entry: ArrayEntry) -> Array:
     dtype = np.dtype(entry.dtype)
-    count = int(np.prod(entry.shape, dtype=np.int64))
+    count = math.prod(entry.shape)
     return raw[entry.offset : entry.offset + count * dtype.itemsize].view(dtype).reshape(entry.shape)
 
 

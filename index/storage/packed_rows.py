@@ -28,7 +28,10 @@ LEVEL = 1
 
 _LENGTH = np.dtype("<u4")
 _PIECE = 1024
-"""Number of rows that are gathered or compressed at a time."""
+"""Number of rows that are compressed at a time."""
+
+_GATHERED_BYTES = 2**22
+"""About this many bytes are gathered at a time. A merge reads from many blocks at once, and copies each of them."""
 
 
 class PackedRows:
@@ -63,8 +66,7 @@ class PackedRows:
         """Compress a column, or return it unchanged if it is already compressed."""
         if isinstance(table, PackedRows):
             return table
-        count = len(table)
-        return cls._pack(table.part(i, min(i + _PIECE, count)) for i in range(0, count, _PIECE))
+        return cls._pack([table])
 
     @classmethod
     def concatenate(cls, tables: Sequence[PackedRows | ByteRows]) -> PackedRows:
@@ -87,8 +89,12 @@ class PackedRows:
         return recent[block][row - int(self.blocks[block, 0])]
 
     def __iter__(self) -> Iterator[bytes]:
-        for block in range(len(self.blocks) - 1):
-            yield from self._read_block(block)
+        for block in self.unpacked_blocks():
+            yield from block
+
+    def unpacked_blocks(self) -> Iterator[ByteRows]:
+        """Yield the rows of each block."""
+        return map(self._read_block, range(len(self.blocks) - 1))
 
     def to_list(self) -> list[bytes]:
         """Return the rows as bytes objects."""
@@ -96,28 +102,29 @@ class PackedRows:
 
     def contains_any(self, parts: Sequence[bytes]) -> bool:
         """Return whether the rows, concatenated block by block, contain one of the byte strings."""
-        blocks = (self._read_block(block).data.tobytes() for block in range(len(self.blocks) - 1))
-        return any(part in data for data in blocks for part in parts)
+        return contains_any(self, parts)
 
     def take(self, rows: npt.NDArray[np.integer]) -> PackedRows:
         """Copy the given rows, in the given order. Nearby requests for the same block decompress it only once."""
-        return self._pack(self.gather(rows[i : i + _PIECE]) for i in range(0, len(rows), _PIECE))
+        piece = max(1, _GATHERED_BYTES * len(self) // max(1, int(self.blocks[:, 2].sum())))
+        return self._pack(self.gather(rows[i : i + piece]) for i in range(0, len(rows), piece))
 
     def gather(self, rows: npt.NDArray[np.integer]) -> ByteRows:
         """Return some rows uncompressed. Their blocks are cached, because the next call often needs the same ones."""
-        block = np.searchsorted(self.blocks[:, 0], rows, side="right") - 1
-        wanted, place = np.unique(block, return_inverse=True)
+        first = np.ascontiguousarray(self.blocks[:, 0])
+        block = first.searchsorted(rows, side="right") - 1
+        wanted = np.bincount(block).nonzero()[0]
         self._recent = recent = {number: self._read_block(number) for number in wanted.tolist()}
-        tables = list(recent.values())
-        starts = np.cumsum([0, *map(len, tables[:-1])])
-        return ByteRows.concatenate(tables).take(rows - self.blocks[block, 0] + starts[place])
+        shift = np.zeros(len(first), np.int64)
+        shift[wanted] = starts_of(map(len, recent.values()), len(recent))[:-1] - first[wanted]
+        return ByteRows.concatenate(list(recent.values())).take(rows + shift[block])
 
     @classmethod
     def _pack(cls, tables: Iterable[ByteRows]) -> PackedRows:
         data: list[bytes] = []
         blocks = [(0, 0, 0)]
         for table in _split_into_blocks(tables):
-            unpacked = np.diff(table.offsets).astype(_LENGTH).tobytes() + table.data.tobytes()
+            unpacked = (table.offsets[1:] - table.offsets[:-1]).astype(_LENGTH).tobytes() + table.data.tobytes()
             packed = _codec().compress(unpacked, asbytes=True) if len(unpacked) <= MAX_COMPRESSED_BLOCK else unpacked
             data.append(packed if len(packed) < len(unpacked) else unpacked)
             row, start, _ = blocks.pop()
@@ -154,6 +161,16 @@ class PackedRows:
             raise DamagedFile(
                 self._file, f"a block that cannot be decompressed ({error})", f"{length} bytes"
             ) from error
+
+
+def blocks_of(table: PackedRows | ByteRows) -> Iterator[ByteRows]:
+    """Yield the rows of a column in uncompressed pieces of about one block."""
+    return table.unpacked_blocks() if isinstance(table, PackedRows) else _split_into_blocks([table])
+
+
+def contains_any(table: PackedRows | ByteRows, parts: Sequence[bytes]) -> bool:
+    """Return whether the rows, concatenated block by block, contain one of the byte strings."""
+    return any(part in data for data in (block.data.tobytes() for block in blocks_of(table)) for part in parts)
 
 
 def _split_into_blocks(tables: Iterable[ByteRows]) -> Iterator[ByteRows]:

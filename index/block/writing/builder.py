@@ -112,7 +112,7 @@ def _eager_index(graph: Graph, rows: PredicateTable, posted: Int32s) -> Arrays:
         lengths = arrays["in_start"][lists + 1] - arrays["in_start"][lists]
         terms, lists = arrays["in_term"][slice_indices(arrays["in_start"][lists], lengths)], lists.repeat(lengths)
     if len(unions := graph.of_kinds(UNION)):
-        # An eager union is derived from its ranges as a list is from its terms. Predicate t + 1 stands where term t does.
+        # An eager union is derived from its ranges as a list is from its terms. Id t + 1 stands where term t does.
         owner = rows.row[unions].repeat(graph.size[unions] - 1)
         owner, members = owner[is_early[owner]], union_members(graph, rows.row)[is_early[owner]]
         is_early[owner], is_early[members] = False, True

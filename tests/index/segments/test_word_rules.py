@@ -18,7 +18,7 @@ from tocsin.index.indexing.compaction import compact, due_merges, stats_of
 from tocsin.index.indexing.merge import merge
 from tocsin.index.indexing.merge_policy import plan_forced_merge
 from tocsin.index.search.reader import IndexReader
-from tocsin.index.segments import migration, segment
+from tocsin.index.segments import content, migration, segment
 from tocsin.index.segments.manifest import latest
 from tocsin.index.storage.array_file import FORMAT
 from tocsin.schemas.codecs import wire_subscription
@@ -89,6 +89,7 @@ def test_old_keywords_are_divided_in_groups_and_in_until(tmp_path, monkeypatch):
     run = {"filter": "n = 1", "alert": {"on_change": True, "resolved": True, "until": "t has 'l''eau'"}}
     with monkeypatch.context() as earlier:
         earlier.setattr(segment, "REVISION", 2)
+        earlier.setattr(content, "REVISION", 2)
         earlier.setattr(analysis, "divide_with_gaps", lambda word: [word])
         matcher = Matcher()
         matcher.add_many(filters | {"run": run})

@@ -12,10 +12,11 @@ from hypothesis import strategies as st
 from tests.support.strategies import ATTRIBUTES, events, rich_events, rich_subscriptions, values
 from tocsin.index.block.candidates import candidates
 from tocsin.index.block.engine import BlockEngine
-from tocsin.index.block.predicates.range_bounds import RangeAxes
-from tocsin.index.block.predicates.selectivity import SelectivityEstimator
-from tocsin.index.block.predicates.vocabulary import InRange, Vocabulary
-from tocsin.index.columns.terms import Dictionary, value_bytes
+from tocsin.index.block.predicates.graph import Graph
+from tocsin.index.block.predicates.range_bounds import Ranges
+from tocsin.index.block.predicates.selectivity import estimate_selectivity
+from tocsin.index.block.predicates.terms import Terms
+from tocsin.index.columns.terms import Dictionary, bytes_value, value_bytes
 from tocsin.index.contract.engine import EstimatingEngine, Parts
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.observed.collector import StatisticsCollector
@@ -80,16 +81,12 @@ def test_equal_subscriptions_and_statistics_build_equal_bytes(
 
 
 def selectivities(known: EventStatistics | None, *leaves: Expression) -> list[float]:
-    vocabulary = Vocabulary()
-    predicates = [
-        vocabulary.listed(leaf.attribute, leaf.values).predicate
-        if isinstance(leaf, In)
-        else vocabulary.literal(leaf) >> 1
-        for leaf in leaves
-    ]
-    listed = list(vocabulary.predicates)
-    estimate = SelectivityEstimator(vocabulary, RangeAxes(p for p in listed if type(p) is InRange), known)
-    return [estimate.of(listed[p]) for p in predicates]
+    """Return the estimate for the predicate of each leaf. That of ``within`` is the last conjunct."""
+    form = BlockEngine().compile([Subscription("s", leaf) for leaf in leaves])
+    graph = Graph(form, form.conjunct)
+    names = [bytes_value(name) for name in graph.names]
+    estimate = estimate_selectivity(graph, names, Terms.of(graph), Ranges.of(graph), known)
+    return estimate[graph.predicate[form.conjunct[form.clause_start[1:] - 1]]].tolist()
 
 
 def test_selectivity_is_estimated_for_every_kind_of_predicate() -> None:
@@ -198,3 +195,8 @@ def test_the_access_set_is_an_or_or_its_sibling_whichever_is_rarer() -> None:
     beside = BlockEngine().build(population, observed(*[Event(common)] * 200))
     assert access(by_either)[0] == {("a", value_bytes(1)), ("b", value_bytes(1))}
     assert access(beside)[0] == {("c", value_bytes(1))}
+
+
+def test_without_statistics_a_conjunction_is_posted_under_its_least_used_term() -> None:
+    population = [Subscription(f"{i}", And((In("w", ("common",)), In("w", (i,))))) for i in range(5)]
+    assert access(BlockEngine().build(population)) == {i: {("w", value_bytes(i))} for i in range(5)}
