@@ -88,7 +88,7 @@ class Form(NamedTuple):
     def equals(self, other: Form) -> bool:
         """Return whether two forms have equal arrays."""
         own, others = ((form.values.data, form.values.offsets, *form[1:]) for form in (self, other))
-        return all(map(np.array_equal, own, others))  # type: ignore[arg-type]
+        return all(map(np.array_equal, own, others))
 
 
 class CompiledSubscriptions(Sequence[Subscription]):

@@ -83,7 +83,8 @@ class AttributeSelectivity:
         first = np.where(endpoint[0] < 0, 0.0, np.where(is_open[0], upto[0], below[0]))
         last = np.where(endpoint[1] < 0, sums[-1], np.where(is_open[1], below[1], upto[1]))
         rest = max(0.0, self._counted.texts - listed[-1])
-        return np.fmin(self.presence, (np.fmax(0.0, last - first) + rest * guess) / self.asked)
+        inside: Float64s = np.fmax(0.0, last - first) + rest * guess
+        return np.fmin(self.presence, inside / self.asked)
 
     @cached_property
     def _numbers(self) -> CumulativeHistogram:

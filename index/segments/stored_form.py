@@ -10,10 +10,11 @@ from __future__ import annotations
 import unicodedata
 
 import numpy as np
+import numpy.typing as npt
 
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.columns.slices import starts_of
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s
+from tocsin.index.contract.arrays import Arrays, Int32s
 from tocsin.index.contract.form import COMPILER_VERSION, Form
 from tocsin.index.storage.array_file import ArrayFile
 from tocsin.index.storage.packed_rows import BLOCK, PackedRows
@@ -70,6 +71,6 @@ def read_form(file: ArrayFile, name: str) -> Form | None:
     )
 
 
-def _flip_distances(argument: Int32s, sizes: Int64s | Int32s) -> Int32s:
+def _flip_distances(argument: Int32s, sizes: npt.NDArray[np.integer]) -> Int32s:
     """Replace the nodes among the arguments by their distances from their parents, which are small, or the reverse."""
     return np.where(argument < 0, argument, np.arange(len(sizes), dtype=np.int32).repeat(sizes) - argument)

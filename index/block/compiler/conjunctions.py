@@ -119,7 +119,7 @@ def _plan_clauses(start, conjunct, parts, uniform, chosen, simple, accesses, len
         for i in range(start[clause], start[clause + 1]):
             node = conjunct[i]
             if parts.cost[node] < cost:
-                best, cost, is_exact = i, parts.cost[node], parts.exact[node]
+                best, cost, is_exact = np.int64(i), parts.cost[node], parts.exact[node]
                 rows = parts.access_start[node + 1] - parts.access_start[node]
             is_uniform = is_uniform and parts.has_row[node] and uniform[node]
         chosen[clause], simple[clause], accesses[clause] = best, is_uniform, rows

@@ -18,6 +18,7 @@ from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.columns.slices import starts_of
 from tocsin.index.columns.terms import value_bytes
 from tocsin.index.contract import form as kinds
+from tocsin.index.contract.arrays import Int32s, Int64s, UInt8s
 from tocsin.index.contract.form import Form
 from tocsin.index.contract.form_operations import number_nodes, sort_lists
 from tocsin.schemas.records import Subscription
@@ -80,7 +81,7 @@ class _NodeWriter:
             for node in nodes
         ]
 
-    def arrays(self) -> tuple[ByteRows, kinds.UInt8s, kinds.Int64s, kinds.Int32s]:
+    def arrays(self) -> tuple[ByteRows, UInt8s, Int64s, Int32s]:
         """Return the values in ascending order, and the node arrays."""
         ordered = sorted(self._values)
         nodes = len(self._kinds)

@@ -108,7 +108,7 @@ def _observed(
     presence, occurrences = np.array(
         [*((0.0, 0.0) if own is None else (own.presence, own.occurrences) for own in shares), (0.0, 0.0)]
     ).T[:, graph.attribute]
-    observed = presence * prior
+    observed: Float64s = presence * prior
     of_term = _observe_terms(graph, terms, shares)
     for kind in (kinds.IN, kinds.RECORD, kinds.OUTSIDE):
         listed = terms.add_up(graph, nodes := graph.of_kinds(kind), of_term)

@@ -58,7 +58,7 @@ class Terms(NamedTuple):
         pairs = pairs[order]
         own = pairs & 0xFFFFFFFF
         dictionary = Dictionary.build((pairs >> 32).astype(np.int32), keys.take(own))
-        return cls(dictionary, own, np.bincount(term, graph.uses[owner], len(order)), ordinal)
+        return cls(dictionary, own, np.bincount(term, graph.uses[owner], len(order)).astype(np.float64), ordinal)
 
     def sorted_lists(self, graph: Graph, nodes: Int64s) -> tuple[Int64s, Int32s]:
         """Return the offsets and the terms of list predicates, ascending within each list."""

@@ -248,7 +248,7 @@ def test_an_observer_ignores_write_errors(tmp_path: Path) -> None:
 def test_a_merge_uses_the_statistics_and_stores_them_in_the_segment(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("tocsin.index.segments.segment.STATISTICS_FROM", 8)
+    monkeypatch.setattr("tocsin.index.segments.content.STATISTICS_FROM", 8)
     engine, writer = BlockEngine(), IndexWriter(tmp_path)
     for i in range(8):
         writer.publish([write_segment(tmp_path, engine, [Subscription(f"s{i}", In("a", (i,)))])], [], {})

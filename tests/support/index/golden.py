@@ -25,7 +25,7 @@ from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.observed.collector import StatisticsCollector
 from tocsin.index.observed.statistics import EventStatistics
 from tocsin.index.reference.oracle import best_matches
-from tocsin.index.segments import segment, statistics_store
+from tocsin.index.segments import statistics_store
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.pins import pin_latest
 from tocsin.index.segments.segment import write_segment
@@ -165,7 +165,7 @@ def write(root: Path) -> None:
     pin_latest(layout, OWNER, BATCH, known=1)
     statistics_store.add(layout, observed(events()))
     statistics_store.fold(layout)
-    with mock.patch.object(segment, "STATISTICS_FROM", 1):  # store statistics even in this small segment
+    with mock.patch("tocsin.index.segments.content.STATISTICS_FROM", 1):  # even this small segment stores them
         names = tuple(entry.segment.name for entry in latest(layout).segments)
         merge(layout, MergePlan(names), engine)
     writer.publish([write_segment(layout, engine, subscriptions(REPLACED))], REMOVED, {0: 26})

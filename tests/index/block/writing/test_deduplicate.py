@@ -90,7 +90,7 @@ def test_priority_validity_and_mode_distinguish_subscriptions() -> None:
     ]
     assert lists([same, *others]) == []
     twice = [msgspec.structs.replace(s, id=f"{10 + i}") for i, s in enumerate([same, *others])]
-    assert sorted(lists([same, *others, *twice])) == [[i, 7 + i] for i in range(5)]
+    assert sorted(lists([same, *others, *twice])) == [[i, 7 + i] for i in range(7)]
 
 
 def test_hash_collisions_do_not_merge_different_subscriptions(monkeypatch: pytest.MonkeyPatch) -> None:
