@@ -22,7 +22,7 @@ _labels_decoder = msgspec.json.Decoder(_Labelled)
 
 
 class LabelIndex:
-    """The ids of each label, in order. Use it from one thread at a time.
+    """The ids of each label, in order, in a table of a database. Use it from one thread at a time.
 
     Attributes
     ----------
@@ -30,14 +30,10 @@ class LabelIndex:
         The caller's note of the last id that it has added from existing entries; None once it has added all.
     """
 
-    def __init__(self) -> None:
-        self._db = sqlite3.connect(":memory:", check_same_thread=False)
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self._db = db
         self._db.execute("CREATE TABLE postings (label TEXT, id BLOB, PRIMARY KEY (label, id)) WITHOUT ROWID")
         self.filled_to: bytes | None = b""
-
-    def close(self) -> None:
-        """Release the index."""
-        self._db.close()
 
     def add(self, entries: Mapping[bytes, Entry]) -> None:
         """Add the labels of entries, which may be there already."""

@@ -26,14 +26,18 @@ from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topic_identity import TopicIdentity
 from tocsin.stream.state.barrier import Barrier
+from tocsin.stream.state.body_check import read_no_body, require_no_body_reader
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.entry_reader import EntryReader
+from tocsin.stream.state.index_label import write_label
 from tocsin.stream.state.reconciler import Reconciler, Source
 from tocsin.stream.state.resolver import Advance
 from tocsin.stream.state.seeding import merge_positions, with_subscriptions
 from tocsin.stream.state.store import IDS_AT_ONCE, Position, StateStore, Status
 from tocsin.stream.state.subscription_state import Maintenance, SubscriptionState
+from tocsin.stream.state.summary import decode_records
 from tocsin.stream.workers.entries import Entry
+from tocsin.stream.workers.routing_rules import RoutingRules
 
 PROGRESS_SECONDS = 5.0
 
@@ -87,11 +91,14 @@ class StateLoader:
             same_records = position.source == self.source.topic_text and covers(end, position.offsets)
             if not (same_records and covers(position.offsets, manifest.absorbed)):
                 self._seed(store, changelog, manifest)
-            elif manifest.is_blank and next(store.ids(), None):
+            elif manifest.is_blank and not store.is_empty:
                 store.status.position = msgspec.structs.replace(position, rebuilding=True)
                 changelog.put_position(store.status.position)
                 changelog.flush()
             store.status.reconciled &= not store.status.position.rebuilding
+        if RoutingRules.of(self.settings).hides_body:
+            with store.transaction():
+                require_no_body_reader(store, self._reader, self._log_progress("checking the accepted subscriptions"))
         failpoints.reach("startup.restored")
         maintenance = Maintenance(end, lambda: self.ends.of(self.source.topic), self.state_end, retention_seconds)
         barrier = Barrier(lambda: self.ends.of_all_records(self.source.topic))
@@ -100,12 +107,13 @@ class StateLoader:
         state = SubscriptionState(store, changelog, writer, maintenance, barrier, self.log, reconciler)
         if not store.status.reconciled:
             state.maintain(manifest.absorbed)
-        state.verify_once(manifest.absorbed, self._log_comparison())
+        state.verify_once(manifest.absorbed, self._log_progress("comparing the index with the state"))
         return state
 
     def reconciler(self, store: StateStore, writer: IndexWriter | None) -> Reconciler:
         """Return the owner of the agreement between this copy of the state and the index."""
-        source = Source(self.source.topic_text, EntryReader(self.settings, self.read), self._find_writes)
+        write_label(self.place.folder, "" if self.topic is None else self.topic.topic)
+        source = Source(self.source.topic_text, self._reader, self._find_writes)
         return Reconciler(store, source, self.place.address, writer, self.log)
 
     def state_end(self) -> int:
@@ -114,13 +122,15 @@ class StateLoader:
 
     def restore(self, store: StateStore, observe: Callable[[list[Message]], None] = lambda _: None) -> None:
         """Bring the local copy up to date with the state topic, inside a transaction of the store."""
+        hides_body = RoutingRules.of(self.settings).hides_body
+        store.status.reads_no_body &= hides_body
         if self.topic is None:
             store.status.topic = ""  # from now on, the database differs from any state topic
             return
         name, end = self.topic.topic, self.state_end()
         if store.status.topic != self.topic.topic_text or store.status.restored > end:
             store.clear()
-            store.status = Status(self.topic.topic_text, reconciled=True)
+            store.status = Status(self.topic.topic_text, reconciled=True, reads_no_body=hides_body)
         for records in self.read(name, 0, store.status.restored, end):
             try:
                 store.restore(records)
@@ -129,6 +139,8 @@ class StateLoader:
                     f"the state topic {name} has a record that the job did not write ({error}); set topics.state to "
                     f"a topic that nothing else uses"
                 ) from error
+            if store.status.reads_no_body:  # another instance, with other settings, may have accepted them
+                store.status.reads_no_body = read_no_body(decode_records(records)[1], self._reader)
             observe(records)
         store.status.restored = end
 
@@ -136,8 +148,8 @@ class StateLoader:
         """Replace the state by the index's subscriptions, with the positions and timestamps of the topic's records."""
         if store.status.position.source:
             changelog.put_position(Position())  # until the last transaction, nobody may take the entries for complete
-        for ids in store.ids():
-            changelog.delete(ids)
+        for chunk in store.chunks():
+            changelog.delete(chunk)
         store.clear()
         if not manifest.is_blank:
             self.log(f"copying the subscriptions of the index to the state; this reads {self.source.topic} once")
@@ -146,8 +158,8 @@ class StateLoader:
                 merge_positions(entries, records, self._placing)
                 store.put(entries.items(), time.time())
             _seed_records(store, self.place.address, manifest.version)
-        for ids in store.ids():
-            changelog.put(store.get(ids).items())
+        for chunk in store.chunks():
+            changelog.put(store.get(list(chunk)).items())
         # An index that is behind the topic may hold only a part of an atomic replacement.
         is_behind = not (manifest.is_blank or covers(manifest.absorbed, self.ends.of_all_records(self.source.topic)))
         store.status.position = Position(self.source.topic_text, manifest.absorbed, partial=is_behind)
@@ -167,11 +179,15 @@ class StateLoader:
             yield from self.read(self.source.topic, partition, 0, offset)
 
     @property
+    def _reader(self) -> EntryReader:
+        return EntryReader(self.settings, self.read)
+
+    @property
     def _placing(self) -> PartitionCheck:
         return PartitionCheck(self.settings.subscriptions.partitioner, self.source.partitions)
 
-    def _log_comparison(self) -> Advance:
-        """Return a function that logs the progress of a long comparison."""
+    def _log_progress(self, activity: str) -> Advance:
+        """Return a function that logs the progress of a long pass over the subscriptions."""
         logged, total = time.monotonic(), 0
 
         def advance(count: int) -> None:
@@ -179,7 +195,7 @@ class StateLoader:
             total += count
             if time.monotonic() > logged + PROGRESS_SECONDS:
                 logged = time.monotonic()
-                self.log(f"comparing the index with the state, {format_count(total, 'subscription')} so far")
+                self.log(f"{activity}, {format_count(total, 'subscription')} so far")
 
         return advance
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from itertools import accumulate, repeat
+from operator import add
 
 import msgspec
 
@@ -41,19 +44,25 @@ class Changelog:
 
     def put(self, entries: Iterable[tuple[bytes, Entry]]) -> None:
         """Write entries, without their subscription if it would exceed Kafka's record size."""
-        self.put_encoded((id_, encode_entry(entry)) for id_, entry in entries)
+        pairs = list(entries) if self._enabled else []
+        self.put_encoded([id_ for id_, _ in pairs], [encode_entry(entry) for _, entry in pairs])
 
-    def put_encoded(self, entries: Iterable[tuple[bytes, bytes]]) -> None:
-        """Write entries that are encoded already, like `put`."""
-        if not self._enabled:
+    def put_encoded(self, ids: Sequence[bytes], values: Sequence[bytes]) -> None:
+        """Write columns of ids and encoded entries, like `put`."""
+        if not (self._enabled and ids):
             return
-        kind, limit = int(Kind.STATE), self._output.state_record_bytes
-        for id_, value in entries:
-            if len(id_) + len(value) <= limit:
-                self._append(kind, id_, value)
-            else:
-                omitted = msgspec.structs.replace(decode_entry(value), record=None, seeded=False, omitted=True)
-                self._put_if_it_fits(id_, encode_entry(omitted))
+        sizes, limit = list(map(add, map(len, ids), map(len, values))), self._output.state_record_bytes
+        if max(sizes) > limit:
+            for id_, value, size in zip(ids, values, sizes, strict=True):
+                self._put_if_it_fits(id_, value if size <= limit else _without_record(value))
+            return
+        filled, start = list(accumulate(sizes, initial=0)), 0
+        while start < len(ids):
+            stop = min(bisect_left(filled, filled[start] + TRANSACTION_BYTES - self._bytes, start + 1), len(ids))
+            self._extend(
+                zip(repeat(int(Kind.STATE)), ids[start:stop], values[start:stop]), filled[stop] - filled[start]
+            )
+            start = stop
 
     def delete(self, ids: Iterable[bytes]) -> None:
         """Write tombstones for these ids."""
@@ -69,9 +78,15 @@ class Changelog:
         """Write a dead letter, given in MessagePack."""
         self._append(Kind.DEAD_LETTER, b"", letter)
 
+    def commit(self) -> None:
+        """Commit the buffered records."""
+        if self._rows:
+            self._letters += self._output.commit_rows(self._rows)
+            self._rows, self._bytes = [], 0
+
     def flush(self) -> Counter[tuple[str, str]]:
         """Commit the buffered records. Return the dead letters since the last flush, counted by topic and reason."""
-        self._commit()
+        self.commit()
         letters, self._letters = self._letters, Counter()
         return letters
 
@@ -81,13 +96,15 @@ class Changelog:
             self._append(Kind.STATE, id_, value)
 
     def _append(self, kind: int, key: bytes, value: bytes) -> None:
-        self._rows.append((kind, key, value))
-        self._bytes += len(key) + len(value)
+        self._extend([(kind, key, value)], len(key) + len(value))
+
+    def _extend(self, rows: Iterable[Row], size: int) -> None:
+        self._rows += rows
+        self._bytes += size
         if self._bytes >= TRANSACTION_BYTES:
-            self._commit()
+            self.commit()
             failpoints.reach("subscriptions.recording")
 
-    def _commit(self) -> None:
-        if self._rows:
-            self._letters += self._output.commit_rows(self._rows)
-            self._rows, self._bytes = [], 0
+
+def _without_record(value: bytes) -> bytes:
+    return encode_entry(msgspec.structs.replace(decode_entry(value), record=None, seeded=False, omitted=True))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
@@ -59,16 +59,16 @@ class Comparison:
     reader: EntryReader
     left_out: dict[str, str] = field(default_factory=dict)
 
-    def of_entries(self, ids: Sequence[bytes]) -> list[Difference]:
-        """Return the differences for a chunk of ids that have entries.
+    def of_entries(self, expected: Mapping[bytes, int | None]) -> list[Difference]:
+        """Return the differences for a chunk of the store's digests.
 
         Raises
         ------
         Unsupported
             This host cannot index an id that another one could.
         """
-        indexed, expected = self.index.digests(ids), self.store.digests(ids)
-        entries = self.store.get([id_ for id_ in ids if indexed.get(id_) != expected.get(id_)])
+        indexed = self.index.digests(list(expected))
+        entries = self.store.get([id_ for id_, digest in expected.items() if indexed.get(id_) != digest])
         held = self.index.subscriptions([id_ for id_ in entries if indexed.get(id_, AMBIGUOUS) != AMBIGUOUS])
         digests, differences = dict[bytes, int | None](), list[Difference]()
         for key, entry in entries.items():
@@ -85,9 +85,10 @@ class Comparison:
         self.store.set_digests({key: digest for key, digest in digests.items() if digest != expected.get(key)})
         return differences
 
-    def unknown_ids(self) -> Iterator[bytes]:
+    def unknown_ids(self, advance: Callable[[], None] = lambda: None) -> Iterator[bytes]:
         """Yield those ids of the index of which the state knows no write, not even a deletion."""
-        for ids in self.index.ids():
+        live = ([id_ for id_, digest in chunk.items() if digest is not None] for chunk in self.store.chunks())
+        for ids in self.index.ids_except(live, advance):
             yield from self.store.unknown(ids)
 
     def _wanted(self, id_: str, entry: Entry, present: Subscription | None, digest: int | None) -> Subscription | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -85,11 +85,19 @@ class IndexContents:
         """Return the subscriptions of those ids that are live."""
         return {one.id.encode(): one for rows, found in self._find(ids) for one in rows.take(found).subscriptions()}
 
-    def ids(self) -> Iterator[list[bytes]]:
-        """Yield the live ids in chunks."""
-        for live in self._segments.values():
-            for ordinals in _chunks(_live_ordinals(live.entry, live.deleted), IDS_AT_ONCE):
+    def ids_except(self, chunks: Iterable[Sequence[bytes]], advance: Callable[[], None]) -> Iterator[list[bytes]]:
+        """Yield, in chunks, the live ids that are in none of the given chunks. ``advance`` is called often."""
+        segments = [(live, np.zeros(live.entry.segment.count, np.bool_)) for live in self._segments.values()]
+        for wanted in map(ByteRows.of, chunks):
+            for live, is_given in segments:
+                ordinals = live.segment.rows.ids.find(wanted)
+                is_given[ordinals[ordinals >= 0]] = True
+            advance()
+        for live, is_given in segments:
+            is_given[live.deleted] = True
+            for ordinals in _chunks(np.flatnonzero(~is_given).astype(np.uint32), IDS_AT_ONCE):
                 yield live.segment.rows.ids.take(ordinals).to_list()
+                advance()
 
     def find_unstemmed(self) -> str | None:
         """Return the id of a live subscription that cannot match because this host lacks PyStemmer, if there is one."""

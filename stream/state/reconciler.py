@@ -28,6 +28,7 @@ from tocsin.stream.common.wording import LogFunction, format_count
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.comparison import Comparison, Difference
 from tocsin.stream.state.entry_reader import EntryReader, Unsupported
+from tocsin.stream.state.entry_rows import Digests
 from tocsin.stream.state.index_contents import IndexContents
 from tocsin.stream.state.resolver import Advance
 from tocsin.stream.state.seeding import with_subscriptions
@@ -158,7 +159,7 @@ class Reconciler:
     def _equalize(self, writer: IndexWriter) -> None:
         if self._unsupported:  # try that id alone, instead of decoding all entries before it at every step
             with self._store.transaction():
-                self._comparison.of_entries(self._unsupported)
+                self._comparison.of_entries(self._store.digests(self._unsupported))
             self._unsupported = []
         if not (covers(self.manifest.absorbed, self._store.status.position.offsets) and self._is_equal()):
             self._index_unchecked(writer)
@@ -181,14 +182,25 @@ class Reconciler:
     def _index_unchecked(self, writer: IndexWriter) -> None:
         if self._store.has_unchecked or not covers(self.manifest.absorbed, self._store.status.position.offsets):
             with self._store.transaction():
-                differences = self._compare(self._store.unchecked_ids())
+                differences = self._compare(self._unchecked())
                 self._publish(writer, differences, is_expected=self._changelog is None)
                 self._store.mark_checked()
 
+    def _unchecked(self) -> Iterator[Digests]:
+        """Yield the unchecked digests: all of a new copy in the order of a segment, if the index has most of them."""
+        store = self._store
+        is_new = not (store.status.checked or store.status.checked_blocks)
+        if is_new and 2 * self._index.fingerprint.size > store.fingerprint.size:
+            return store.sorted_chunks(self._note_progress)
+        return store.unchecked()
+
+    def _note_progress(self) -> None:
+        self._advance(0)
+
     def _repair(self, writer: IndexWriter) -> None:
         with self._store.transaction():
-            self._store.recount()
-            self._publish(writer, self._compare(self._store.ids()), is_expected=False)
+            self._store.recount(self._note_progress)
+            self._publish(writer, self._compare(self._store.sorted_chunks(self._note_progress)), is_expected=False)
             if not self._is_equal():
                 self._publish(writer, self._settle_unknown_ids(), is_expected=False)
             self._store.mark_checked()
@@ -198,10 +210,10 @@ class Reconciler:
                 f"a bug in Tocsin, please report it, and remove job.index_dir to rebuild the index"
             )
 
-    def _compare(self, chunks: Iterable[list[bytes]]) -> Iterator[Difference]:
-        for ids in chunks:
-            yield from self._comparison.of_entries(ids)
-            self._advance(len(ids))
+    def _compare(self, chunks: Iterable[Digests]) -> Iterator[Difference]:
+        for digests in chunks:
+            yield from self._comparison.of_entries(digests)
+            self._advance(len(digests))
 
     def _settle_unknown_ids(self) -> Iterator[Difference]:
         """Ask the subscriptions topic about the indexed ids of which the state knows no write.
@@ -209,7 +221,7 @@ class Reconciler:
         If it still has a subscription, the state is partial, and is seeded from the index. Otherwise the id's deletion
         has expired from both topics, and the index has missed it.
         """
-        unknown = set(self._comparison.unknown_ids()) - self._unrecorded.keys()
+        unknown = set(self._comparison.unknown_ids(self._note_progress)) - self._unrecorded.keys()
         writes = self._source.find_writes(unknown, self.manifest.absorbed, self._advance) if unknown else {}
         lost = sorted(id_ for id_, entry in writes.items() if entry.seeded)
         for start in range(0, len(lost), IDS_AT_ONCE):

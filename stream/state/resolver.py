@@ -11,22 +11,22 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from itertools import compress, pairwise, repeat
+from operator import not_
 
 import msgspec
 import pyarrow as pa
 
 from tocsin.schemas.records import DeadLetter
+from tocsin.stream.common.arrow_columns import run_bounds, to_list
 from tocsin.stream.state.changelog import Changelog
-from tocsin.stream.state.store import IDS_AT_ONCE, StateStore, digest_of
+from tocsin.stream.state.store import IDS_AT_ONCE, StateStore
 from tocsin.stream.state.ties import is_tie
 from tocsin.stream.workers import indexer, spool
 from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry, merge
 from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.transaction_parts import rows_of
 
 _letter_decoder = msgspec.msgpack.Decoder(DeadLetter)
-
-_CHANGE = int(Kind.CHANGE)  # compared with every row, which is faster without the enum
 
 Advance = Callable[[int], None]
 """Called after each step of a long operation, with the number of ids that the step has recorded in the state."""
@@ -80,52 +80,61 @@ class Resolver:
     def resolve(self, results: Sequence[pa.RecordBatch]) -> Resolution:
         """Apply the rows of `tocsin.stream.workers.indexer.index_records` to the store and the changelog."""
         for batch in spool.expand(iter(results)):
-            changes: list[tuple[bytes, bytes]] = []
-            for kind, key, value in rows_of(batch):
-                if kind == _CHANGE:
-                    changes.append((key or b"", value))
-                    continue
-                self._merge(changes)  # they belong to the task of the most recent segment row
-                changes = []
-                if kind == Kind.SEGMENT:
-                    self._result.parts.append(indexer.partition_decoder.decode(value))
-                elif kind == Kind.REREAD_DEAD_LETTER:
-                    self._report_if_new(key or b"", value)
-            self._merge(changes)
+            kinds = batch.column(0).to_numpy()
+            for start, stop in pairwise(run_bounds(kinds).tolist() if len(kinds) else ()):
+                keys, values = (column.slice(start, stop - start) for column in batch.columns[1:])
+                if kinds[start] == Kind.CHANGE:  # they belong to the task of the most recent segment row
+                    self._record(to_list(keys), to_list(values))
+                elif kinds[start] == Kind.SEGMENT:
+                    self._result.parts += map(indexer.partition_decoder.decode, to_list(values))
+                elif kinds[start] == Kind.REREAD_DEAD_LETTER:
+                    self._report_if_new(to_list(keys), to_list(values))
         return self._decide()
 
-    def _report_if_new(self, id_: bytes, value: bytes) -> None:
+    def _report_if_new(self, ids: list[bytes], values: list[bytes]) -> None:
         """Report a rejection again if the state does not know the record: it may have been accepted earlier."""
-        letter, known = _letter_decoder.decode(value), self._store.get([id_]).get(id_, Entry())
-        if letter.offset > known.read.get(letter.partition, -1):
-            self._changelog.put_dead_letter(value)
+        known = self._store.get(ids)
+        for id_, value in zip(ids, values, strict=True):
+            letter = _letter_decoder.decode(value)
+            if letter.offset > known.get(id_, Entry()).read.get(letter.partition, -1):
+                self._changelog.put_dead_letter(value)
         self._advance(0)
 
-    def _merge(self, changes: Sequence[tuple[bytes, bytes]]) -> None:
-        """Merge encoded entries. That of a new id, as in an initial load, is stored and written as it came."""
-        if not changes:
-            return
-        task, now = self._result.parts[-1].partition, time.time()
-        known, updated = self._store.get([id_ for id_, _ in changes]), []
-        for id_, value in changes:
-            new = change = decode_entry(value)
-            if (old := known.get(id_)) is not None:
-                new = merge(old, change)
-                if is_tie(old, change):
-                    self._result.tied.append(id_)
-            if old is None or new != old:
-                expiry = now if new.record is None and new.can_expire else None
-                updated.append((id_, value if old is None else encode_entry(new), expiry, digest_of(new)))
-            if old is not None and id_ in self._uncontested:
-                self._contested[id_].copies[self._uncontested.pop(id_)] = old.record
-            if change.partition < 0 or change.record != new.record or new.omitted or id_ in self._contested:
-                self._contested[id_].copies[task] = change.record
-                self._contested[id_].read |= change.read
-            else:
-                self._uncontested[id_] = task
-        self._store.put_encoded(updated)
-        self._changelog.put_encoded((id_, value) for id_, value, _, _ in updated)
-        self._advance(len(changes))
+    def _record(self, ids: list[bytes], values: list[bytes]) -> None:
+        """Merge a task's encoded entries. Those of new ids, as in an initial load, are written as they came."""
+        task, known = self._result.parts[-1].partition, self._store.find(ids)
+        entries, count = list(map(decode_entry, values)), len(ids)
+        is_changed = [True] * count
+        is_simple = [entry.partition >= 0 and id_ not in known for id_, entry in zip(ids, entries, strict=True)]
+        self._uncontested.update(zip(compress(ids, is_simple), repeat(task)))
+        for row in compress(range(count), map(not_, is_simple)):
+            old = known[ids[row]].entry if ids[row] in known else None
+            entries[row] = self._merge(task, ids[row], old, entries[row])
+            if entries[row] == old:
+                is_changed[row] = False
+                del known[ids[row]]
+            elif old is not None:
+                values[row] = encode_entry(entries[row])
+        if not all(is_changed):
+            ids, values = list(compress(ids, is_changed)), list(compress(values, is_changed))
+            entries = list(compress(entries, is_changed))
+        self._store.replace(known, ids, entries, time.time())
+        self._changelog.put_encoded(ids, values)
+        self._advance(count)
+
+    def _merge(self, task: int, id_: bytes, old: Entry | None, change: Entry) -> Entry:
+        """Return the new entry of an id that is known or rejected, and note whether it is contested."""
+        new = change if old is None else merge(old, change)
+        if old is not None and is_tie(old, change):
+            self._result.tied.append(id_)
+        if old is not None and id_ in self._uncontested:
+            self._contested[id_].copies[self._uncontested.pop(id_)] = old.record
+        if change.partition < 0 or change.record != new.record or new.omitted or id_ in self._contested:
+            self._contested[id_].copies[task] = change.record
+            self._contested[id_].read |= change.read
+        else:
+            self._uncontested[id_] = task
+        return new
 
     def _decide(self) -> Resolution:
         result, contested = self._result, list(self._contested)

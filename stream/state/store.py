@@ -1,108 +1,76 @@
-"""The local copy of the state topic: a SQLite database with one entry per subscription id."""
+"""The local copy of the state topic: a SQLite database with one entry per subscription id.
+
+An entry is either in a row or in a compressed block. Ordinary subscriptions that arrive in bulk go into blocks.
+All other entries get rows, and a commit packs the ordinary ones among them once there are enough.
+"""
 
 from __future__ import annotations
 
+import errno
 import sqlite3
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from functools import reduce
-from operator import xor
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from itertools import compress
+from operator import not_
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Literal, NamedTuple
 
 import msgspec
 from confluent_kafka import Message
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.common.offsets import Offsets
-from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry
+from tocsin.stream.state import entry_blocks, entry_rows
+from tocsin.stream.state.block_format import DamagedBlock, are_packable
+from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
+from tocsin.stream.state.entry_rows import IDS_AT_ONCE, Digests, EntryRows
+from tocsin.stream.state.id_order import sort_by_id
+from tocsin.stream.state.summary import (
+    POSITION_KEY,
+    Fingerprint,
+    Position,
+    Status,
+    check_format,
+    decode_records,
+    digest_of,
+)
+from tocsin.stream.workers.entries import Entry
+
+__all__ = ["FILE", "IDS_AT_ONCE", "POSITION_KEY", "Fingerprint", "Position", "StateStore", "Status", "Stored"]
 
 FILE = "state.db"
 
-POSITION_KEY = b"\xffposition"
-"""The key of the state topic's record that holds the `Position`. It is not UTF-8, so no id can equal it."""
+LAYOUT = 2
+"""Precedes the `Status` in the database. A release that cannot decode the two replaces the file, as if damaged."""
 
-FORMAT = 1
-"""The version of the state topic and its copy. A release raises it if the earlier ones must not use what it writes."""
+PACKED_AT_ONCE = 512
+"""Blocks are made of at least this many entries at a time. Fewer would leave too many small blocks."""
 
-IDS_AT_ONCE = 900
-"""Older versions of SQLite allow 999 parameters in a statement."""
+UNPACKED_ROWS = 2048
+"""A commit looks for entries to pack once there are this many new rows."""
 
-SCHEMA = """
+SCHEMA = f"""
+    PRAGMA page_size = 1024;
+    PRAGMA auto_vacuum = FULL;
     PRAGMA journal_mode = TRUNCATE;
     PRAGMA cache_size = -32768;
-    CREATE TABLE IF NOT EXISTS entries (id BLOB PRIMARY KEY, entry BLOB NOT NULL, deleted_at REAL, digest INTEGER);
-    CREATE INDEX IF NOT EXISTS deletions ON entries (deleted_at) WHERE deleted_at IS NOT NULL;
     CREATE TABLE IF NOT EXISTS status (id INTEGER PRIMARY KEY, status BLOB NOT NULL);
+    {entry_rows.SCHEMA}
+    {entry_blocks.SCHEMA}
 """
-"""A write-ahead log would need shared memory, which network file systems lack."""
-
-Row = tuple[bytes, bytes, float | None, int | None]
-"""An id, its encoded entry, the time of its deletion if the entry can expire, and `digest_of` the entry."""
+"""Small pages leave little room unused behind a block. A write-ahead log would need shared memory, which network file
+systems lack."""
 
 
-class Fingerprint(NamedTuple):
-    """A summary of a set of subscriptions that does not depend on their order: their number and their digests' XOR."""
+class Stored(NamedTuple):
+    """An entry, what it adds to the fingerprint, and its place in a block if it has no row."""
 
-    size: int = 0
-    digest: int = 0
-
-    def plus(self, digests: Iterable[int | None], sign: int = 1) -> Fingerprint:
-        """Add digests, or with a sign of -1 remove them. None stands for an id without a subscription."""
-        present = [digest for digest in digests if digest is not None]
-        return Fingerprint(self.size + sign * len(present), reduce(xor, present, self.digest))
+    entry: Entry
+    digest: int | None
+    slot: Slot | None
 
 
-def digest_of(entry: Entry) -> int | None:
-    """Return what an entry adds to the fingerprint."""
-    return entry.digest if entry.is_live else None
-
-
-class Position(msgspec.Struct, frozen=True):
-    """The subscriptions topic's identity, and the offsets below which all of its records are in the state.
-
-    ``partial`` tells that these offsets may be inside an atomic transaction (see `tocsin.stream.state.barrier`).
-    ``rebuilding`` tells that the entries may include ids whose tombstones have expired, until a rebuild drops them.
-    """
-
-    source: str = ""
-    offsets: Offsets = {}
-    partial: bool = False
-    rebuilding: bool = False
-    format: int = FORMAT
-
-    def is_usable(self, source: str) -> bool:
-        """Return whether the entries are the accepted subscriptions of this topic, so that an index can follow them."""
-        return self.source == source and any(self.offsets.values()) and not self.rebuilding
-
-
-class Status(msgspec.Struct):
-    """What the database stores besides the entries.
-
-    Attributes
-    ----------
-    topic, restored
-        The identity of the state topic that this is a copy of, and an offset below which the copy is complete.
-    position
-        How far the subscriptions topic has been read.
-    reconciled
-        Whether no rebuild has yet to drop the entries that it did not find in the subscriptions topic.
-    fingerprint
-        That of the live entries; None in a database of an earlier release.
-    checked
-        The entries up to this row number are known to be in the index. Storing an entry gives it the highest number.
-    """
-
-    topic: str = ""
-    restored: int = 0
-    position: Position = Position()
-    reconciled: bool = False
-    fingerprint: Fingerprint | None = None
-    checked: int = 0
-
-
-_status_decoder = msgspec.json.Decoder(Status)
-_position_decoder = msgspec.msgpack.Decoder(Position)
+_status_decoder = msgspec.json.Decoder(tuple[Literal[2], Status] | Status)
 
 
 class StateStore:
@@ -111,35 +79,41 @@ class StateStore:
     Parameters
     ----------
     folder
-        Where to keep the database; None keeps it in memory. A damaged database is replaced by an empty one.
+        Where to keep the database; None keeps it in memory. A damaged database is replaced by an empty one. Damage to a
+        block shows only when it is read, and the next start then replaces the database.
     """
 
     def __init__(self, folder: Path | None) -> None:
-        self._file = ":memory:" if folder is None else str(folder / FILE)
-        with self._explained():
-            try:
-                self._open()
-            except (sqlite3.DatabaseError, msgspec.DecodeError) as error:
-                if isinstance(error, sqlite3.OperationalError):  # the disk is at fault, not the file
-                    raise
-                self.close()
-                for suffix in ("", "-journal"):
-                    Path(self._file + suffix).unlink(missing_ok=True)
-                self._open()
+        self._folder, self._file = folder, ":memory:" if folder is None else str(folder / FILE)
+        try:
+            self._open()
+        except _Damaged:
+            self.close()
+            self._open()
 
     def _open(self) -> None:
-        self._db = sqlite3.connect(self._file, check_same_thread=False)
-        self._db.executescript(SCHEMA)
-        if self._db.execute("PRAGMA quick_check(1)").fetchone() != ("ok",):
-            raise sqlite3.DatabaseError
-        row = self._db.execute("SELECT status FROM status").fetchone()
-        self.status = Status() if row is None else _status_decoder.decode(row[0])
-        _check_format(self.status.position, self._file)
-        if self.status.fingerprint is None:
-            self._upgrade()
+        with self._explained(OSError, msgspec.DecodeError):
+            self._db = sqlite3.connect(self._file, check_same_thread=False)
+            self._db.executescript(SCHEMA)
+            self._rows, self._blocks = EntryRows(self._db), EntryBlocks(self._db, self._folder)
+            for table in ("entries", "removals"):  # the blocks have checksums
+                if self._db.execute(f"PRAGMA quick_check({table})").fetchall() != [("ok",)]:
+                    raise sqlite3.DatabaseError(f"the table {table} is damaged")
+            row = self._db.execute("SELECT status FROM status").fetchone()
+            found = Status(fingerprint=Fingerprint()) if row is None else _status_decoder.decode(row[0])
+            self.status = found if isinstance(found, Status) else found[1]
+            check_format(self.status.position, self._file)
+            if not self._blocks.locator.load():
+                with self.transaction():
+                    self._blocks.locate_all()
+            if self.status.fingerprint is None:
+                self._upgrade()
+            if self._db.execute("PRAGMA auto_vacuum").fetchone() == (0,):
+                with suppress(sqlite3.OperationalError):  # without room for a copy, the file only fails to shrink
+                    self._db.execute("VACUUM")
 
     def _upgrade(self) -> None:
-        """Give the entries of an earlier release unknown digests, so that the next comparison reads them all."""
+        """Give the entries of an earlier release unknown digests, so that the next comparison reads and packs them."""
         with self.transaction():
             if "digest" not in [name for _, name, *_ in self._db.execute("PRAGMA table_info(entries)")]:
                 self._db.execute("ALTER TABLE entries ADD COLUMN digest INTEGER DEFAULT 0")
@@ -163,140 +137,200 @@ class StateStore:
         try:
             with self._explained(), self._db:
                 yield
-                self._db.execute("REPLACE INTO status VALUES (0, ?)", [msgspec.json.encode(self.status)])
+                was_checked = not self.has_unchecked
+                self._compact()
+                if was_checked:  # moving an entry does not change it
+                    self.mark_checked()
+                with self._explained(OSError):
+                    self._blocks.locator.prepare_commit()
+                self._db.execute("REPLACE INTO status VALUES (0, ?)", [msgspec.json.encode((LAYOUT, self.status))])
         except BaseException:
             self.status = before
+            self._blocks.roll_back()
             raise
+        self._blocks.locator.commit()
 
     @contextmanager
-    def _explained(self) -> Iterator[None]:
+    def _explained(self, *others: type[Exception]) -> Iterator[None]:
         try:
             yield
-        except (sqlite3.Error, msgspec.DecodeError) as error:
+        except (sqlite3.Error, DamagedBlock, *others) as error:
+            problem = f"cannot use {self._file} ({error})"
+            if type(error) is sqlite3.DatabaseError or isinstance(error, DamagedBlock | msgspec.DecodeError):
+                for suffix in () if self._folder is None else ("", "-journal"):
+                    Path(self._file + suffix).unlink(missing_ok=True)
+                raise _Damaged(f"{problem}: the file was deleted; restart the job, which restores it") from error
             full = getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_FULL
-            remedy = "No space left on device; free some" if full else "check the disk, or delete the file"
-            raise TocsinError(f"cannot use {self._file} ({error}): {remedy}, and restart the job") from error
+            is_full = full or getattr(error, "errno", None) == errno.ENOSPC
+            remedy = "No space left on device; free some" if is_full else "check the disk, or delete the file"
+            raise TocsinError(f"{problem}: {remedy}, and restart the job") from error
+
+    def find(self, ids: Sequence[bytes]) -> dict[bytes, Stored]:
+        """Return what is stored for those ids that have an entry."""
+        with self._explained(msgspec.DecodeError):
+            found = {id_: Stored(entry, digest, None) for id_, entry, digest in self._rows.find(ids)}
+            rest = [id_ for id_ in ids if id_ not in found] if found else ids
+            found.update((id_, Stored(entry, entry.digest, slot)) for id_, entry, slot in self._blocks.find(rest))
+        return found
 
     def get(self, ids: Sequence[bytes]) -> dict[bytes, Entry]:
         """Return the entries of those ids that have one."""
-        return {id_: decode_entry(entry) for id_, entry in self._select("entry", ids)}
+        return {id_: stored.entry for id_, stored in self.find(ids).items()}
 
-    def digests(self, ids: Sequence[bytes]) -> dict[bytes, int | None]:
-        """Return the digests of those ids that have an entry. It is None if the index must not have the id."""
-        return dict(self._select("digest", ids))
+    def digests(self, ids: Sequence[bytes]) -> Digests:
+        """Return the digests of those ids that have an entry."""
+        return {id_: stored.digest for id_, stored in self.find(ids).items()}
 
     def unknown(self, ids: Sequence[bytes]) -> list[bytes]:
         """Return the ids of which the state knows no write: they have no entry, or one of rejected records only."""
-        digests = self.digests(ids)
-        absent = self._select("entry", [id_ for id_, digest in digests.items() if digest is None])
-        rejected = {id_ for id_, entry in absent if decode_entry(entry).is_only_rejected}
-        return [id_ for id_ in ids if id_ not in digests or id_ in rejected]
-
-    def _select(self, column: str, ids: Sequence[bytes]) -> Iterator[tuple[bytes, Any]]:
-        for start in range(0, len(ids), IDS_AT_ONCE):
-            part = ids[start : start + IDS_AT_ONCE]
-            yield from self._db.execute(
-                f"SELECT id, {column} FROM entries WHERE id IN ({','.join('?' * len(part))})", part
-            )
+        entries = self.get(ids)
+        return [id_ for id_ in ids if id_ not in entries or entries[id_].is_only_rejected]
 
     def put(self, entries: Iterable[tuple[bytes, Entry]], now: float) -> None:
         """Insert or replace entries. Those that can expire do so counting from ``now``."""
-        self.put_encoded(
-            (id_, encode_entry(entry), now if entry.can_expire else None, digest_of(entry)) for id_, entry in entries
-        )
+        latest = dict(entries)
+        self.replace(self.find(list(latest)), list(latest), list(latest.values()), now)
 
-    def put_encoded(self, rows: Iterable[Row]) -> None:
-        """Insert or replace rows."""
-        latest = {row[0]: row for row in rows}
-        self._count(latest, (row[3] for row in latest.values()))
-        self._db.executemany("REPLACE INTO entries VALUES (?, ?, ?, ?)", latest.values())
+    def replace(self, old: Mapping[bytes, Stored], ids: Sequence[bytes], entries: Sequence[Entry], now: float) -> None:
+        """Like `put` for distinct ids, given what `find` has just returned for exactly these."""
+        self._remove(old)
+        self._add(ids, entries, [entry.digest if entry.record else digest_of(entry) for entry in entries], now)
 
     def set_digests(self, digests: Mapping[bytes, int | None]) -> None:
         """Correct the digests of ids that have entries. This changes only the local copy."""
-        self._count(digests, digests.values())
-        self._db.executemany("UPDATE entries SET digest = ? WHERE id = ?", ((new, id_) for id_, new in digests.items()))
+        self._remove(old := self.find(list(digests)))
+        self._add(list(old), [stored.entry for stored in old.values()], [digests[id_] for id_ in old], time.time())
 
     def delete(self, ids: Iterable[bytes]) -> None:
         """Delete the entries of these ids."""
-        self._count(deleted := set(ids), ())
-        self._db.executemany("DELETE FROM entries WHERE id = ?", ([id_] for id_ in deleted))
-        self.status.checked = min(self.status.checked, self._last_row())  # SQLite reuses the numbers after the last row
+        self._remove(self.find(list(ids)))
 
-    def _count(self, replaced: Collection[bytes], digests: Iterable[int | None]) -> None:
-        self.status.fingerprint = self.fingerprint.plus(self.digests(list(replaced)).values(), -1).plus(digests)
+    def _remove(self, old: Mapping[bytes, Stored]) -> None:
+        if not old:
+            return
+        status = self.status
+        status.fingerprint = self.fingerprint.plus((stored.digest for stored in old.values()), -1)
+        self._blocks.remove(stored.slot for stored in old.values() if stored.slot is not None)
+        self._rows.delete(id_ for id_, stored in old.items() if stored.slot is None)
+        last = self._rows.last_number()
+        status.checked, status.packed = min(status.checked, last), min(status.packed, last)
+
+    def _add(self, ids: Sequence[bytes], entries: Sequence[Entry], digests: Sequence[int | None], now: float) -> None:
+        self.status.fingerprint = self.fingerprint.plus(digests)
+        rows: Iterable[tuple[bytes, Entry, int | None]] = zip(ids, entries, digests, strict=True)
+        if len(ids) >= PACKED_AT_ONCE and sum(packable := are_packable(ids, entries, digests)) >= PACKED_AT_ONCE:
+            with self._explained(OSError):
+                self._blocks.add(
+                    [*compress(ids, packable)], [*compress(entries, packable)], [*compress(digests, packable)]
+                )
+            rows = () if all(packable) else compress(rows, map(not_, packable))
+        self._rows.put(rows, now)
+
+    def _compact(self) -> None:
+        """Rewrite the blocks that are mostly removed, and pack new rows."""
+        for rest in self._blocks.dissolve_sparse():
+            digests = [entry.digest for entry in rest.values()]
+            self.status.fingerprint = self.fingerprint.plus(digests, -1)
+            self._add(list(rest), list(rest.values()), digests, 0.0)
+        if (last := self._rows.last_number()) < self.status.packed + UNPACKED_ROWS:
+            return
+        ready: dict[bytes, Stored] = {}
+        for chunk in self._rows.digests(self.status.packed, last):
+            found = self.find([id_ for id_, digest in chunk.items() if digest])
+            entries, known = [stored.entry for stored in found.values()], [chunk[id_] for id_ in found]
+            ready.update(compress(found.items(), are_packable(list(found), entries, known)))
+            if len(ready) >= UNPACKED_ROWS:
+                self._store_again(ready)
+                ready = {}
+        self.status.packed = self._rows.last_number()
+        self._store_again(ready)  # too few for a block get new rows, and so are looked at again
+
+    def _store_again(self, old: Mapping[bytes, Stored]) -> None:
+        self._remove(old)
+        self._add(list(old), [one.entry for one in old.values()], [one.digest for one in old.values()], 0.0)
 
     @property
     def fingerprint(self) -> Fingerprint:
         """The fingerprint of the subscriptions that the index must have. Each change of an entry updates it."""
         return self.status.fingerprint or Fingerprint()
 
-    def recount(self) -> None:
-        """Compute the fingerprint from all entries."""
-        cursor, total = self._db.execute("SELECT digest FROM entries"), Fingerprint()
-        while rows := cursor.fetchmany(IDS_AT_ONCE):
-            total = total.plus(digest for (digest,) in rows)
+    def recount(self, advance: Callable[[], None] = lambda: None) -> None:
+        """Compute the fingerprint from all entries. ``advance`` is called often."""
+        total = Fingerprint()
+        for chunk in self.chunks():
+            total = total.plus(chunk.values())
+            advance()
         self.status.fingerprint = total
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether there are no entries."""
+        return self._last_numbers() == (0, 0)
 
     @property
     def has_unchecked(self) -> bool:
         """Whether an entry was stored since `mark_checked`."""
-        return self._last_row() > self.status.checked
+        row, block = self._last_numbers()
+        return row > self.status.checked or block > self.status.checked_blocks
 
-    def unchecked_ids(self) -> Iterator[list[bytes]]:
-        """Yield, in chunks, the ids whose entries were stored since `mark_checked`."""
-        if not (last := self.status.checked):
-            yield from self.ids()  # in the order of a segment
-            return
-        query = f"SELECT rowid, id FROM entries WHERE rowid > ? ORDER BY rowid LIMIT {IDS_AT_ONCE}"
-        while rows := self._db.execute(query, [last]).fetchall():
-            yield [id_ for _, id_ in rows]
-            last = rows[-1][0]
+    def unchecked(self) -> Iterator[Digests]:
+        """Yield the `chunks` of the entries that were stored since `mark_checked`."""
+        return self.chunks(self.status.checked, self.status.checked_blocks)
 
     def mark_checked(self) -> None:
         """Record that the index agrees with all entries."""
-        self.status.checked = self._last_row()
+        self.status.checked, self.status.checked_blocks = self._last_numbers()
 
-    def _last_row(self) -> int:
+    def _last_numbers(self) -> tuple[int, int]:
         with self._explained():
-            return int(self._db.execute("SELECT max(rowid) FROM entries").fetchone()[0] or 0)
+            return self._rows.last_number(), self._blocks.last_number()
 
     def restore(self, records: Sequence[Message]) -> None:
         """Apply consecutive records of the state topic."""
-        latest = {record.key() or b"": record.value() for record in records}
-        if position := latest.pop(POSITION_KEY, None):
-            self.status.position = _check_format(_position_decoder.decode(position), records[-1].topic() or "")
-        self.delete(id_ for id_, value in latest.items() if not value)
-        entries = ((id_, decode_entry(value)) for id_, value in latest.items() if value)
-        self.put(entries, records[-1].timestamp()[1] / 1000)
+        position, entries, deleted = decode_records(records)
+        self.status.position = position or self.status.position
+        self.delete(deleted)
+        self.put(entries.items(), records[-1].timestamp()[1] / 1000)
 
     def clear(self) -> None:
         """Delete all entries."""
-        self._db.execute("DELETE FROM entries")
-        self.status.fingerprint, self.status.checked = Fingerprint(), 0
+        self._rows.clear()
+        self._blocks.clear()
+        self.status.fingerprint, self.status.reads_no_body = Fingerprint(), False
+        self.status.checked = self.status.checked_blocks = self.status.packed = 0
 
-    def ids(self, after: bytes = b"") -> Iterator[list[bytes]]:
-        """Yield the ids above ``after`` in ascending chunks. The caller may change entries between chunks."""
-        query, last = f"SELECT id FROM entries WHERE id > ? ORDER BY id LIMIT {IDS_AT_ONCE}", after
-        while chunk := [id_ for (id_,) in self._db.execute(query, [last])]:
+    def chunks(self, after_row: int = 0, after_block: int = 0) -> Iterator[Digests]:
+        """Yield each id's digest once, in the order in which `get` is fastest. The caller may change yielded ids."""
+        last_row, last_block = self._last_numbers()
+        yield from self._rows.digests(after_row, last_row)
+        chunk: Digests = {}
+        for digests in self._blocks.digests(after_block, last_block):
+            chunk.update(digests)
+            if len(chunk) >= IDS_AT_ONCE:
+                yield chunk
+                chunk = {}
+        if chunk:
             yield chunk
-            last = chunk[-1]
 
-    def first(self, start: bytes, stop: bytes) -> bytes | None:
-        """Return the lowest id from ``start`` and below ``stop``, if there is one."""
-        query = "SELECT id FROM entries WHERE id >= ? AND id < ? ORDER BY id LIMIT 1"
-        row: tuple[bytes] | None = self._db.execute(query, (start, stop)).fetchone()
-        return None if row is None else row[0]
+    def sorted_chunks(self, advance: Callable[[], None] = lambda: None) -> Iterator[Digests]:
+        """Like `chunks`, by ascending id, which is the order of a segment. ``advance`` is called often meanwhile."""
+
+        def read() -> Iterator[Digests]:
+            for chunk in self.chunks():
+                yield chunk
+                advance()
+
+        with self._explained(OSError):
+            yield from sort_by_id(read(), self._folder)
+
+    def ids(self, after: bytes = b"", advance: Callable[[], None] = lambda: None) -> Iterator[list[bytes]]:
+        """Yield the ids above ``after`` as in `sorted_chunks`."""
+        return filter(None, ([id_ for id_ in chunk if id_ > after] for chunk in self.sorted_chunks(advance)))
 
     def deleted_before(self, time: float) -> list[bytes]:
         """Return a chunk of the ids whose entries can expire and were stored before ``time``."""
-        query = f"SELECT id FROM entries WHERE deleted_at < ? LIMIT {IDS_AT_ONCE}"
-        return [id_ for (id_,) in self._db.execute(query, [time])]
+        return self._rows.deleted_before(time)
 
 
-def _check_format(position: Position, place: str) -> Position:
-    if position.format > FORMAT:
-        raise TocsinError(
-            f"{place} has format {position.format} of the subscription state, and this release reads only format "
-            f"{FORMAT}; install the later release that wrote it"
-        )
-    return position
+class _Damaged(TocsinError):
+    """The database is damaged, and its file was deleted."""

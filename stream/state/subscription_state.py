@@ -20,7 +20,7 @@ from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import DeadLetter, Subscription
 from tocsin.stream.commit import failpoints
-from tocsin.stream.common.offsets import Offsets, at_least, covers
+from tocsin.stream.common.offsets import Offsets, at_least, covers, distance
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.state.changelog import Changelog
@@ -35,6 +35,9 @@ from tocsin.stream.workers.entries import Entry
 MAINTENANCE_SECONDS = 60.0
 
 WAIT_SECONDS = 0.1
+
+REPLAYED_RECORDS = 50_000
+"""After this many records, the copy notes how far it covers the state topic, so that a restart need not read them."""
 
 
 @dataclass(frozen=True)
@@ -96,6 +99,7 @@ class SubscriptionState:
         self._maintenance = maintenance
         self._horizon: Offsets | None = None
         self._horizon_at = 0.0
+        self._unmarked = 0
         self.barrier = barrier or Barrier()
         self.ties = TieLog(log)
         if store.status.position.partial:
@@ -173,8 +177,7 @@ class SubscriptionState:
             restored = self._restore(task, resolution.missing, advance)
             if any(part.atomic for part in resolution.parts):
                 self.barrier.advance()
-            self._advance(end)
-            letters = self._changelog.flush()
+            letters = self._advance(end)
         self.ties.add(resolution.tied)
         failpoints.reach("subscriptions.recorded")
         options = replace(
@@ -185,13 +188,20 @@ class SubscriptionState:
         excluded = {part.segment.name: resolution.excluded[part.partition] for part in parts if part.segment}
         return self._writer.publish(segments, resolution.removed, end, excluded), letters
 
-    def _advance(self, end: Offsets) -> None:
+    def _advance(self, end: Offsets) -> Counter[tuple[str, str]]:
+        """Write the position and commit. Return the dead letters, as `Changelog.flush` does."""
         status = self._store.status
         if not covers(known := status.position.offsets, end):
+            self._unmarked += distance(known, end)
+            if self._maintenance is not None and self._unmarked >= REPLAYED_RECORDS:
+                # The position follows: a fenced run fails there, so this never skips the records of its successor.
+                self._changelog.commit()
+                status.restored, self._unmarked = self._maintenance.state_end(), 0
             offsets = known | at_least(end, known)
             is_partial = not covers(offsets, self.barrier.offsets)
             status.position = msgspec.structs.replace(status.position, offsets=offsets, partial=is_partial)
             self._changelog.put_position(status.position)
+        return self._changelog.flush()
 
     def _restore(
         self, task: indexer.IndexTask, missing: Mapping[str, Entry], advance: Advance
@@ -248,7 +258,7 @@ class SubscriptionState:
 
     def _drop_unindexed(self, advance: Advance) -> None:
         """Delete the ids that a rebuild did not find in the topic: their tombstones expired before they were read."""
-        for ids in self._writer.absent(self._store.ids()):
+        for ids in self._writer.absent(self._store.ids(advance=lambda: advance(0))):
             live = {id_: entry for id_, entry in self._store.get(ids).items() if entry.is_live}
             # No longer seeded, so that a later rebuild accepts the record if another engine can express it.
             drop = partial(msgspec.structs.replace, record=None, omitted=False, seeded=False, digest=0)

@@ -66,7 +66,7 @@ def compare_with_state(settings: Settings, version: int) -> tuple[dict[str, str]
 def _find_differences(comparison: Comparison) -> Iterator[tuple[str, str]]:
     done = 0
     with progress_bar(comparison.store.fingerprint.size, "comparing with the state") as progress:
-        for ids in comparison.store.ids():
-            yield from ((one.id, one.kind) for one in comparison.of_entries(ids) if not one.is_ahead)
-            progress(done := done + len(ids))
+        for digests in comparison.store.sorted_chunks():
+            yield from ((one.id, one.kind) for one in comparison.of_entries(digests) if not one.is_ahead)
+            progress(done := done + len(digests))
     yield from ((id_.decode(), "unknown") for id_ in comparison.unknown_ids())

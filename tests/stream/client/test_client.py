@@ -3,6 +3,7 @@
 import base64
 import json
 import random
+import shutil
 import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -19,9 +20,12 @@ from tests.support.stream import console
 from tests.support.stream.console import in_process
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.waiting import wait_for
-from tocsin.stream.client import topic_watch
+from tocsin.index.indexing.writer import IndexWriter
+from tocsin.stream.client import catalog, topic_watch
+from tocsin.stream.client.state_copy import StateCopy
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.state.index_label import write_label
 
 LONG = "a = 1 and b = 2 and c = 3"
 
@@ -79,7 +83,8 @@ def test_missing_match_counts_are_an_error_not_zero(tmp_path):
             call()
 
 
-def test_wait_returns_when_the_change_is_indexed_or_fails_with_the_reason(job, client, while_indexing):
+def test_wait_returns_when_the_change_is_indexed_or_fails_with_the_reason(job, looking_up, while_indexing):
+    client = looking_up
     assert client.subscriptions() == []
     with pytest.raises(tocsin.WaitTimeout, match=r"has not indexed it within 0\.1 s"):
         client.subscribe("early", "a = 0", wait=True, timeout=0.1)
@@ -103,7 +108,41 @@ def test_wait_returns_when_the_change_is_indexed_or_fails_with_the_reason(job, c
         while_indexing(client.subscribe, "s", "a = 3", wait=True)
 
 
-def test_pages_follow_the_ids_and_the_labels(job, client):
+@pytest.fixture(params=["index", "state topic"])
+def looking_up(request, job, monkeypatch, tmp_path):
+    """A client that has only the job's index, or only its state topic."""
+    settings = job.settings
+    if request.param == "index":
+        monkeypatch.setattr(StateCopy, "restore", None)
+    else:
+        settings = replace(settings, job=replace(settings.job, index_dir=str(tmp_path / "elsewhere")))
+    with tocsin.Client(settings=settings) as client:
+        yield client
+
+
+def test_an_index_that_is_behind_damaged_or_of_another_job_is_not_used(job, client, monkeypatch, tmp_path):
+    monkeypatch.setattr(catalog, "INDEX_WAIT_SECONDS", 0.0)
+    job.start()
+    job.write("s", "a = 1")
+    job.catch_up()
+    shutil.copytree(job.index, old := tmp_path / "old")
+    job.write("s", "a = 2")
+    job.catch_up()
+    shutil.copytree(job.index, damaged := tmp_path / "damaged")
+    for file in damaged.rglob("*.seg"):
+        file.write_bytes(b"")
+    shutil.copytree(job.index, foreign := tmp_path / "foreign")
+    IndexWriter(foreign).publish([], ["s"], {})
+    write_label(foreign, "another job's state")
+    for folder in (old, damaged, foreign):
+        with tocsin.Client(
+            settings=replace(job.settings, job=replace(job.settings.job, index_dir=str(folder)))
+        ) as other:
+            assert other.get("s") == client.get("s") == tocsin.Subscription("s", "a = 2")
+
+
+def test_pages_follow_the_ids_and_the_labels(job, looking_up):
+    client = looking_up
     job.fixed["kafka.client.message.max.bytes"] = 4000
     filters = {f"s{n:02}": f"a = {n}" for n in range(20)} | {"s06": f"a = '{'x' * 5000}'"}  # too large for the state
 
@@ -123,7 +162,8 @@ def test_pages_follow_the_ids_and_the_labels(job, client):
     labels = {"third": "0", "all": "yes"}
     assert [one.id for one in client.subscriptions(limit=3, labels=labels)] == ["s00", "s06", "s09"]
     assert [one.id for one in client.subscriptions(after="s09", labels=labels)] == ["s12", "s15", "s18"]
-    assert client.subscriptions(labels={"third": "3"}) == []
+    for absent in ({"third": "3"}, {"hird": "0"}, {"third": "\udcff"}, {"third": "0", "all": "no"}):
+        assert client.subscriptions(labels=absent) == []
     assert [one.id for one in client.subscriptions(prefix="s1", after="s12", labels=labels)] == ["s15", "s18"]
     assert [one.id for one in client.subscriptions(prefix="s1", limit=2)] == ["s10", "s11"]
     assert client.get("rejected") is None

@@ -2,6 +2,7 @@
 
 import json
 import random
+import sqlite3
 from contextlib import closing
 
 from tocsin.stream.client.label_index import LabelIndex
@@ -17,7 +18,8 @@ def test_the_first_candidate_is_that_of_a_scan_under_changes():
     def may_have(entry, wanted):
         return entry.omitted or (entry.is_live and wanted.items() <= json.loads(entry.record)["labels"].items())
 
-    with closing(LabelIndex()) as index:
+    with closing(sqlite3.connect(":memory:")) as db:
+        index = LabelIndex(db)
         for _ in range(500):
             id_, live = b"%02d" % rng.randrange(60), Entry(record=json.dumps({"labels": labels(0)}).encode())
             index.remove({id_: entries.get(id_, Entry())})

@@ -19,7 +19,7 @@ from tocsin.stream.workers import indexer, pieces, spool, task_progress
 TIMEOUT, STEP = 120, 50
 END = {0: 9}
 RECORDS = records(*((b"s%d" % number, {"filter": "v = 1", "mode": "relaxed"}) for number in range(5)))
-STAGES = {"read": (indexer, "check_engine"), "compiled": (ModeReader, "read"), "recorded": (StateStore, "get")}
+STAGES = {"read": (indexer, "check_engine"), "compiled": (ModeReader, "read"), "recorded": (StateStore, "find")}
 
 
 class SlowIndexing:

@@ -73,7 +73,7 @@ def test_an_entry_is_unchecked_even_if_it_gets_the_row_of_a_deleted_one():
     store.mark_checked()
     store.delete([b"b"])
     store.put([(b"c", Entry())], 0)
-    assert list(store.unchecked_ids()) == [[b"c"]]
+    assert list(store.unchecked()) == [{b"c": None}]
     store.mark_checked()
     store.put([(b"c", Entry())], 0)
-    assert list(store.unchecked_ids()) == [[b"c"]]
+    assert list(store.unchecked()) == [{b"c": None}]

@@ -1,8 +1,6 @@
 """The index equals the accepted subscriptions after a start, on a standby and after a takeover."""
 
 import json
-import sqlite3
-from contextlib import closing
 
 import msgspec
 import pytest
@@ -10,6 +8,7 @@ import pytest
 from tests.index.segments.test_word_rules import without_pystemmer
 from tests.support.stream.console import run_command
 from tests.support.stream.indexing import follower_of, instances
+from tests.support.stream.local_state import downgrade
 from tests.support.waiting import wait_for
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import IndexWriter, write_segment
@@ -56,6 +55,10 @@ def damage(instance):
 
 def repairs(instance):
     return [line for line in instance.log if REPAIRED in line]
+
+
+def await_markers(instance):
+    wait_for(lambda: instance.ends.of(instance.state_topic) == instance.ends.of_all_records(instance.state_topic), 30)
 
 
 def write_state(instance, key, value):
@@ -182,7 +185,7 @@ def test_equal_fingerprints_need_no_scan(pair, monkeypatch):
     follow(standby)
     active.stop()
     (active.index / FILE).unlink()
-    monkeypatch.setattr(StateStore, "ids", None)
+    monkeypatch.setattr(StateStore, "chunks", None)
     monkeypatch.setattr(StateStore, "get", None)
     active.start()
     assert active.prepared.state.take_counts() == {"comparisons": 1}
@@ -251,16 +254,52 @@ def test_the_first_start_after_an_upgrade_repairs_what_an_earlier_release_has_lo
     monkeypatch.setattr(subscription_state, "MAINTENANCE_SECONDS", 0)
     active.prepared.state.maintain(active.prepared.progress.indexed)  # so that the start restores nothing
     active.stop()
-    with closing(sqlite3.connect(active.index / FILE)) as db, db:
-        db.execute("ALTER TABLE entries DROP COLUMN digest")
-        status = json.loads(db.execute("SELECT status FROM status").fetchone()[0])
-        del status["fingerprint"], status["checked"], status["position"]["format"]
-        db.execute("UPDATE status SET status = ?", [json.dumps(status).encode()])
+    downgrade(active.index)
     IndexWriter(active.index).publish([], ["a"], {})
     for _ in range(2):
         active.start()
         assert active.filters() == FILTERS
         assert ["(1 missing: 'a')" in line for line in repairs(active)] == [True]
+
+
+def test_a_restart_does_not_read_the_state_of_a_bulk_load_again(pair, monkeypatch):
+    active, _ = pair
+    monkeypatch.setattr(subscription_state, "REPLAYED_RECORDS", 3)
+    monkeypatch.setattr(active.prepared.state, "maintain", lambda _: None)
+    for number in range(3):
+        active.write(f"s{number}", "m = 5")
+    with monkeypatch.context() as patch:  # the end of the topic must not depend on how soon the brokers write markers
+        commit = changelog.Changelog.commit
+        patch.setattr(changelog.Changelog, "commit", lambda self: commit(self) or await_markers(active))
+        active.catch_up()
+    keys, restore = [], StateStore.restore
+    monkeypatch.setattr(
+        StateStore, "restore", lambda self, new: keys.extend(r.key() for r in new) or restore(self, new)
+    )
+    active.start()
+    assert (keys, len(active.filters()), repairs(active)) == ([POSITION_KEY], 6, [])
+
+
+def test_a_job_that_leaves_bodies_undecoded_refuses_a_subscription_that_reads_them(pair, monkeypatch):
+    active, standby = pair
+    undecoded = {"events.format": "bytes"}
+    for id_ in FILTERS:
+        active.write(id_, "\"$key\" = 'k'" if id_ == "a" else None)
+    active.catch_up()
+    active.start(**undecoded)
+    with monkeypatch.context() as patch:  # only the first start reads the entries
+        patch.setattr(StateStore, "chunks", None)
+        active.start(**undecoded)
+    active.stop()
+    standby.start()
+    standby.clock = active.clock
+    standby.write("body", "m = 1")
+    standby.catch_up()
+    for instance in (active, standby):
+        with pytest.raises(
+            TocsinError, match=r"'body' would no longer match.*'m' is in the body.*earlier events.format"
+        ):
+            instance.start(**undecoded)
 
 
 def test_index_verify_compares_with_the_state_and_skips_later_changes(pair):

@@ -1,0 +1,115 @@
+"""Looks subscriptions up in the job's index, if that is on a local disk. It maps the files, and copies nothing."""
+
+from __future__ import annotations
+
+import heapq
+import re
+import threading
+from bisect import bisect_left
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from tocsin.index.api.listing import Selection
+from tocsin.index.segments.deletions import Ordinals, read_deletions
+from tocsin.index.segments.manifest import Manifest, SegmentEntry, latest
+from tocsin.index.segments.segment_cache import SegmentCache
+from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
+from tocsin.index.storage.directory import SCHEME, IndexDirectory
+from tocsin.index.storage.files import DamagedFile
+from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.records import Subscription
+from tocsin.stream.common import deadline
+from tocsin.stream.state.index_label import read_label
+
+
+class _OpenSegment(NamedTuple):
+    rows: StoredSubscriptions
+    deleted: Ordinals
+
+
+class IndexVersion(NamedTuple):
+    """One version of an index. Reading it calls no kernel, so it never waits for the compiler."""
+
+    manifest: Manifest
+    segments: dict[SegmentEntry, _OpenSegment]
+
+    def select(self, selection: Selection) -> list[Subscription]:
+        """Return the selected subscriptions by ascending id."""
+        try:
+            labels = [re.compile(re.escape(msgspec.json.encode(dict([one]))[1:-1])) for one in selection.labels.items()]
+        except UnicodeEncodeError:  # no subscription has a label with a lone surrogate
+            return []
+        segments = list(self.segments.values())
+        places = heapq.merge(*(_candidates(number, one, selection, labels) for number, one in enumerate(segments)))
+        found = (segments[number].rows.subscription(ordinal) for _, number, ordinal in places)
+        return list(islice(filter(selection.includes, found), selection.limit))
+
+
+class IndexLookup:
+    """Opens the latest version of the index in a folder, if the job with this state topic keeps it. Thread-safe."""
+
+    def __init__(self, index_dir: str, state_topic: str) -> None:
+        self._folder = None if SCHEME in index_dir else Path(index_dir).absolute()
+        self._state_topic = state_topic
+        self._lock = threading.Lock()
+        self._open: tuple[SegmentCache, IndexVersion] | None = None
+
+    def latest(self) -> IndexVersion | None:
+        """Return the latest version, or None if the folder has no readable index of this job."""
+        if self._folder is None or read_label(self._folder) != self._state_topic:
+            return None
+        layout = IndexDirectory.of(self._folder)
+        with deadline.holding(self._lock, "the index"), suppress(TocsinError, OSError):
+            while True:
+                manifest = latest(layout)
+                try:
+                    return self._move_to(layout, manifest)
+                except DamagedFile:
+                    if latest(layout) == manifest:  # otherwise the file may have become garbage
+                        raise
+        return None
+
+    def close(self) -> None:
+        """Release the files."""
+        self._open = None
+
+    def _move_to(self, layout: IndexDirectory, manifest: Manifest) -> IndexVersion:
+        cache, before = self._open or (SegmentCache(layout), IndexVersion(manifest, {}))
+        segments = {
+            entry: before.segments.get(entry) or _OpenSegment(cache.get(entry).rows, read_deletions(layout, entry))
+            for entry in manifest.segments
+            if entry.alive
+        }
+        cache.keep(segments)
+        self._open = cache, (version := IndexVersion(manifest, segments))
+        return version
+
+
+def _candidates(
+    number: int, segment: _OpenSegment, selection: Selection, labels: list[re.Pattern[bytes]]
+) -> Iterator[tuple[bytes, int, int]]:
+    """Yield the id, ``number`` and the ordinal of each live row in the range of ids that may have the labels."""
+    rows, deleted = segment
+    ordinal, stop = bisect_left(rows.ids, selection.start), bisect_left(rows.ids, selection.stop)
+    while (ordinal := _seek_labels(rows, labels, ordinal, stop)) < stop:
+        place = bisect_left(deleted, ordinal)
+        if place == len(deleted) or deleted[place] != ordinal:
+            yield rows.ids[ordinal], number, ordinal
+        ordinal += 1
+
+
+def _seek_labels(rows: StoredSubscriptions, labels: list[re.Pattern[bytes]], start: int, stop: int) -> int:
+    """Return the first ordinal from ``start`` whose labels contain all the texts, or ``stop`` or more if none does."""
+    text, offsets, before = rows.labels.data.data, rows.labels.offsets, -1
+    while before != start < stop:  # each label in turn skips ahead, until all agree
+        before = start
+        for label in labels:
+            if (found := label.search(text, int(offsets[start]), int(offsets[stop]))) is None:
+                return stop
+            start = bisect_left(offsets, found.start() + 1, start, stop) - 1
+    return start

@@ -1,0 +1,74 @@
+"""A client's copy of the state topic, ordered by id, in a database that spills to a temporary file."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+
+from confluent_kafka import Message
+
+from tocsin.stream.client.label_index import LabelIndex
+from tocsin.stream.state.entry_rows import IDS_AT_ONCE
+from tocsin.stream.state.summary import Position, decode_records
+from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry
+
+SCHEMA = """
+    PRAGMA journal_mode = OFF;
+    PRAGMA cache_size = -65536;
+    CREATE TABLE entries (id BLOB PRIMARY KEY, entry BLOB NOT NULL) WITHOUT ROWID;
+"""
+"""SQLite creates the file once the cache is full, and unlinks it at once, so no crash leaves it behind."""
+
+
+class StateCopy:
+    """The live entries. Use it from one thread at a time, and discard it after a ``sqlite3.Error``.
+
+    Attributes
+    ----------
+    topic, restored
+        The identity of the state topic, and an offset below which the copy is complete.
+    position
+        How far the job had read the subscriptions topic.
+    """
+
+    def __init__(self, topic: str = "") -> None:
+        self.topic, self.restored, self.position = topic, 0, Position()
+        self._db = sqlite3.connect("", check_same_thread=False)
+        self._db.executescript(SCHEMA)
+        self._labels: LabelIndex | None = None  # created by the first listing by label
+
+    def close(self) -> None:
+        """Release the copy."""
+        self._db.close()
+
+    def restore(self, records: Sequence[Message]) -> None:
+        """Apply consecutive records of the state topic."""
+        position, entries, deleted = decode_records(records)
+        live = {id_: entries[id_] for id_ in sorted(entries) if entries[id_].is_live}
+        deleted += (id_ for id_ in entries if id_ not in live)
+        if self._labels is not None:
+            self._labels.remove({id_: old for id_ in (*live, *deleted) if (old := self.get(id_)) is not None})
+            self._labels.add(live)
+        self._db.executemany("DELETE FROM entries WHERE id = ?", ([id_] for id_ in deleted))
+        self._db.executemany(
+            "REPLACE INTO entries VALUES (?, ?)", zip(live, map(encode_entry, live.values()), strict=True)
+        )
+        self.position, self.restored = position or self.position, (records[-1].offset() or 0) + 1
+
+    def get(self, id_: bytes) -> Entry | None:
+        """Return an id's entry, if it is live."""
+        return self.between(id_, id_ + b"\0").get(id_)
+
+    def between(self, start: bytes, stop: bytes = b"\xff", most: int = IDS_AT_ONCE) -> dict[bytes, Entry]:
+        """Return the first entries from ``start`` and below ``stop``, by ascending id."""
+        query = "SELECT id, entry FROM entries WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
+        return {id_: decode_entry(entry) for id_, entry in self._db.execute(query, (start, stop, most))}
+
+    def label_index(self) -> LabelIndex | None:
+        """Return the index if it is complete. Otherwise add some entries: after a timeout, the next call continues."""
+        index = self._labels = self._labels or LabelIndex(self._db)
+        if index.filled_to is None:
+            return index
+        index.add(entries := self.between(index.filled_to + b"\0"))
+        index.filled_to = max(entries, default=None)
+        return None

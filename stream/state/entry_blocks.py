@@ -1,0 +1,139 @@
+"""The ordinary entries of the local state, in compressed blocks. A block never changes; its slots are only removed."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from tocsin.stream.state import block_locator
+from tocsin.stream.state.block_format import BLOCK_ENTRIES, Block, encode_blocks
+from tocsin.stream.state.block_locator import BlockLocator
+from tocsin.stream.workers.entries import Entry
+
+SCHEMA = f"""
+    CREATE TABLE IF NOT EXISTS blocks (number INTEGER PRIMARY KEY AUTOINCREMENT, data BLOB NOT NULL);
+    CREATE TABLE IF NOT EXISTS removals (number INTEGER PRIMARY KEY, slots BLOB NOT NULL);
+    {block_locator.SCHEMA}
+"""
+"""``slots`` is a little-endian bit set of the slots that are removed from a block."""
+
+BLOCKS_AT_ONCE = 256
+
+_SELECT = "SELECT number, data, slots FROM blocks LEFT JOIN removals USING (number)"
+
+
+class Slot(NamedTuple):
+    """The place of an entry: its block's number, its place in the block, and the block's number of slots."""
+
+    block: int
+    place: int
+    size: int
+
+
+class EntryBlocks:
+    """The blocks of a database. An id is in at most one slot that is not removed.
+
+    Attributes
+    ----------
+    locator
+        Finds blocks by id. The caller tells it of commits and rollbacks.
+    """
+
+    def __init__(self, db: sqlite3.Connection, folder: Path | None) -> None:
+        self._db = db
+        self._sparse: set[int] = set()
+        self.locator = BlockLocator(db, folder)
+
+    def locate_all(self) -> None:
+        """Fill the locator from the blocks, after the loss of its files."""
+        batch: dict[int, list[bytes]] = {}
+        for number, block, _ in self._read(0, self.last_number()):
+            batch[number] = block.ids
+            if len(batch) == BLOCKS_AT_ONCE:
+                self.locator.add(batch)
+                batch = {}
+        self.locator.add(batch)
+
+    def last_number(self) -> int:
+        """Return the highest number of a block, or 0. A later block gets a higher one."""
+        return int(self._db.execute("SELECT max(number) FROM blocks").fetchone()[0] or 0)
+
+    def find(self, ids: Sequence[bytes]) -> Iterator[tuple[bytes, Entry, Slot]]:
+        """Yield the entries of those ids that have one."""
+        for number, wanted in sorted(self.locator.candidates(ids).items()):
+            for _, block, removed in self._select("number = ?", number):
+                if places := [place for place in _places(block.ids, wanted) if not removed >> place & 1]:
+                    for place, entry in zip(places, block.entries(places), strict=True):
+                        yield block.ids[place], entry, Slot(number, place, len(block.ids))
+
+    def digests(self, after: int, last: int) -> Iterator[dict[bytes, int]]:
+        """Yield the digests by id of each block with a number above ``after`` and up to ``last``."""
+        for _, block, removed in self._read(after, last):
+            digests = dict(zip(block.ids, block.digests, strict=True))
+            for place in range(removed.bit_length()):
+                if removed >> place & 1:
+                    del digests[block.ids[place]]
+            yield digests
+
+    def add(self, ids: Sequence[bytes], entries: Sequence[Entry], digests: Sequence[int | None]) -> None:
+        """Add packable entries of distinct ids that are in no block."""
+        added = {}
+        for block in encode_blocks(ids, entries, digests):
+            added[self._db.execute("INSERT INTO blocks (data) VALUES (?)", [block.data]).lastrowid or 0] = block.ids
+        self.locator.add(added)
+
+    def remove(self, slots: Iterable[Slot]) -> None:
+        """Remove entries."""
+        masks: dict[tuple[int, int], int] = {}
+        for number, place, size in slots:
+            masks[number, size] = masks.get((number, size), 0) | 1 << place
+        for (number, size), new in masks.items():
+            row = self._db.execute("SELECT slots FROM removals WHERE number = ?", [number]).fetchone()
+            mask = new | (0 if row is None else int.from_bytes(row[0], "little"))
+            self._db.execute("REPLACE INTO removals VALUES (?, ?)", (number, mask.to_bytes(-(-size // 8), "little")))
+            if 2 * mask.bit_count() > size:
+                self._sparse.add(number)
+
+    def dissolve_sparse(self) -> Iterator[dict[bytes, Entry]]:
+        """Delete the blocks that have lost most of their entries, and yield the rest for the caller to store again."""
+        numbers, self._sparse = sorted(self._sparse), set()
+        for start in range(0, len(numbers), BLOCKS_AT_ONCE):
+            rest, part = dict[bytes, Entry](), numbers[start : start + BLOCKS_AT_ONCE]
+            for _, block, removed in (found for number in part for found in self._select("number = ?", number)):
+                places = [place for place in range(len(block.ids)) if not removed >> place & 1]
+                rest.update(zip((block.ids[place] for place in places), block.entries(places), strict=True))
+            for table in ("blocks", "removals"):
+                self._db.executemany(f"DELETE FROM {table} WHERE number = ?", ([number] for number in part))
+            self.locator.drop(part)
+            yield rest
+
+    def clear(self) -> None:
+        """Delete all blocks."""
+        self._db.execute("DELETE FROM blocks")
+        self._db.execute("DELETE FROM removals")
+        self._sparse.clear()
+        self.locator.clear()
+
+    def roll_back(self) -> None:
+        """Forget the changes of a transaction that has failed."""
+        self._sparse.clear()
+        self.locator.roll_back()
+
+    def _read(self, after: int, last: int) -> Iterator[tuple[int, Block, int]]:
+        while found := self._select("number > ? AND number <= ? ORDER BY number LIMIT 1", after, last):
+            yield found[0]
+            after = found[0][0]
+
+    def _select(self, condition: str, *numbers: int) -> list[tuple[int, Block, int]]:
+        rows = self._db.execute(f"{_SELECT} WHERE {condition}", numbers)
+        return [(number, Block(data), int.from_bytes(slots or b"", "little")) for number, data, slots in rows]
+
+
+def _places(ids: list[bytes], wanted: list[bytes]) -> list[int]:
+    """Return the places of the wanted ids. A few are found sooner by searching than by hashing all ids."""
+    distinct = set(wanted)
+    if len(distinct) < BLOCK_ENTRIES // 32:
+        return [ids.index(id_) for id_ in distinct if id_ in ids]
+    return [place for place, id_ in enumerate(ids) if id_ in distinct]
