@@ -6,6 +6,8 @@ attribute. A query is either an AND of single-value ``in`` leaves or one ``keywo
 
 from __future__ import annotations
 
+import copy
+
 import numpy as np
 
 from benchmarks.workloads.draws import Bools, Doubles, Int64s, draw, first_distinct, popularity, stream
@@ -41,6 +43,12 @@ class Queries:
         self._words = words
         self._event_draws = EVENT_DRAWS[drawn]
         self._popularity = popularity(VOCABULARY) if drawn == "text" else news_popularity()
+
+    def with_seed(self, seed: int) -> Queries:
+        """Return the workload with another seed, without computing the terms' frequencies again."""
+        other = copy.copy(self)
+        other._seed = seed
+        return other
 
     def subscriptions(self, count: int) -> list[Subscription]:
         """See `benchmarks.workloads.workload.Workload`."""
