@@ -9,8 +9,8 @@ from confluent_kafka import Message
 
 from tocsin.stream.client.label_index import LabelIndex
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE
-from tocsin.stream.state.summary import Position, decode_records
-from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry
+from tocsin.stream.state.summary import Position, split_records
+from tocsin.stream.workers.entries import Entry, decode_entry
 
 SCHEMA = """
     PRAGMA journal_mode = OFF;
@@ -43,16 +43,14 @@ class StateCopy:
 
     def restore(self, records: Sequence[Message]) -> None:
         """Apply consecutive records of the state topic."""
-        position, entries, deleted = decode_records(records)
-        live = {id_: entries[id_] for id_ in sorted(entries) if entries[id_].is_live}
-        deleted += (id_ for id_ in entries if id_ not in live)
+        position, values, deleted = split_records(records)
+        live = {id_: entry for id_ in sorted(values) if (entry := decode_entry(values[id_])).is_live}
+        deleted += (id_ for id_ in values if id_ not in live)
         if self._labels is not None:
             self._labels.remove({id_: old for id_ in (*live, *deleted) if (old := self.get(id_)) is not None})
             self._labels.add(live)
         self._db.executemany("DELETE FROM entries WHERE id = ?", ([id_] for id_ in deleted))
-        self._db.executemany(
-            "REPLACE INTO entries VALUES (?, ?)", zip(live, map(encode_entry, live.values()), strict=True)
-        )
+        self._db.executemany("REPLACE INTO entries VALUES (?, ?)", ((id_, values[id_]) for id_ in live))
         self.position, self.restored = position or self.position, (records[-1].offset() or 0) + 1
 
     def get(self, id_: bytes) -> Entry | None:

@@ -35,7 +35,7 @@ from tocsin.stream.state.resolver import Advance
 from tocsin.stream.state.seeding import merge_positions, with_subscriptions
 from tocsin.stream.state.store import IDS_AT_ONCE, Position, StateStore, Status
 from tocsin.stream.state.subscription_state import Maintenance, SubscriptionState
-from tocsin.stream.state.summary import decode_records
+from tocsin.stream.state.summary import split_records
 from tocsin.stream.workers.entries import Entry
 from tocsin.stream.workers.routing_rules import RoutingRules
 
@@ -140,7 +140,7 @@ class StateLoader:
                     f"a topic that nothing else uses"
                 ) from error
             if store.status.reads_no_body:  # another instance, with other settings, may have accepted them
-                store.status.reads_no_body = read_no_body(decode_records(records)[1], self._reader)
+                store.status.reads_no_body = read_no_body(split_records(records)[1], self._reader)
             observe(records)
         store.status.restored = end
 

@@ -11,7 +11,7 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.state.entry_reader import EntryReader, RecordGone, Unsupported
 from tocsin.stream.state.resolver import Advance
 from tocsin.stream.state.store import StateStore
-from tocsin.stream.workers.entries import Entry
+from tocsin.stream.workers.entries import Entry, decode_entry
 from tocsin.stream.workers.routing_rules import check_reads_no_body
 
 
@@ -23,10 +23,10 @@ def require_no_body_reader(store: StateStore, reader: EntryReader, advance: Adva
     store.status.reads_no_body = True
 
 
-def read_no_body(entries: Mapping[bytes, Entry], reader: EntryReader) -> bool:
-    """Return whether it is certain that none of these entries reads the body."""
+def read_no_body(values: Mapping[bytes, bytes], reader: EntryReader) -> bool:
+    """Return whether it is certain that none of these encoded entries reads the body."""
     try:
-        _check(entries, reader)
+        _check({id_: decode_entry(value) for id_, value in values.items()}, reader)
     except (_ReadsBody, Unsupported):
         return False
     return True

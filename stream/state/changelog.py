@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable, Sequence
-from itertools import accumulate, repeat
-from operator import add
+from collections.abc import Iterable
+from itertools import islice, repeat
 
 import msgspec
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
 
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.common.arrow_columns import to_list
 from tocsin.stream.state.store import POSITION_KEY, Position
 from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry
 from tocsin.stream.workers.rows import Kind
@@ -44,24 +46,24 @@ class Changelog:
 
     def put(self, entries: Iterable[tuple[bytes, Entry]]) -> None:
         """Write entries, without their subscription if it would exceed Kafka's record size."""
-        pairs = list(entries) if self._enabled else []
-        self.put_encoded([id_ for id_, _ in pairs], [encode_entry(entry) for _, entry in pairs])
+        for id_, entry in entries if self._enabled else ():
+            self._put_value(id_, encode_entry(entry))
 
-    def put_encoded(self, ids: Sequence[bytes], values: Sequence[bytes]) -> None:
-        """Write columns of ids and encoded entries, like `put`."""
-        if not (self._enabled and ids):
+    def put_columns(self, ids: pa.Array, values: pa.Array) -> None:
+        """Write Arrow arrays of ids and encoded entries, like `put`."""
+        if not (self._enabled and len(ids)):
             return
-        sizes, limit = list(map(add, map(len, ids), map(len, values))), self._output.state_record_bytes
-        if max(sizes) > limit:
-            for id_, value, size in zip(ids, values, sizes, strict=True):
-                self._put_if_it_fits(id_, value if size <= limit else _without_record(value))
+        sizes = pc.binary_length(ids).to_numpy().astype(np.int64) + pc.binary_length(values).to_numpy()
+        rows = zip(repeat(int(Kind.STATE)), to_list(ids), to_list(values))
+        if sizes.max() > self._output.state_record_bytes:
+            for _, id_, value in rows:
+                self._put_value(id_, value)
             return
-        filled, start = list(accumulate(sizes, initial=0)), 0
+        filled, start = np.append(0, sizes.cumsum()), 0
         while start < len(ids):
-            stop = min(bisect_left(filled, filled[start] + TRANSACTION_BYTES - self._bytes, start + 1), len(ids))
-            self._extend(
-                zip(repeat(int(Kind.STATE)), ids[start:stop], values[start:stop]), filled[stop] - filled[start]
-            )
+            full = int(filled.searchsorted(filled[start] + TRANSACTION_BYTES - self._bytes))
+            stop = min(max(full, start + 1), len(ids))
+            self._extend(islice(rows, stop - start), int(filled[stop] - filled[start]))
             start = stop
 
     def delete(self, ids: Iterable[bytes]) -> None:
@@ -90,6 +92,11 @@ class Changelog:
         letters, self._letters = self._letters, Counter()
         return letters
 
+    def _put_value(self, id_: bytes, value: bytes) -> None:
+        if len(id_) + len(value) > self._output.state_record_bytes:
+            value = encode_entry(msgspec.structs.replace(decode_entry(value), record=None, seeded=False, omitted=True))
+        self._put_if_it_fits(id_, value)
+
     def _put_if_it_fits(self, id_: bytes, value: bytes) -> None:
         """Leave out an id that is itself too long for a record. Only the local copy then knows it."""
         if len(id_) + len(value) <= self._output.state_record_bytes:
@@ -104,7 +111,3 @@ class Changelog:
         if self._bytes >= TRANSACTION_BYTES:
             self.commit()
             failpoints.reach("subscriptions.recording")
-
-
-def _without_record(value: bytes) -> bytes:
-    return encode_entry(msgspec.structs.replace(decode_entry(value), record=None, seeded=False, omitted=True))

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from tocsin.stream.state import block_locator
 from tocsin.stream.state.block_format import BLOCK_ENTRIES, Block, encode_blocks
 from tocsin.stream.state.block_locator import BlockLocator
+from tocsin.stream.state.entry_columns import EntryColumns
 from tocsin.stream.workers.entries import Entry
 
 SCHEMA = f"""
@@ -77,10 +78,10 @@ class EntryBlocks:
                     del digests[block.ids[place]]
             yield digests
 
-    def add(self, ids: Sequence[bytes], entries: Sequence[Entry], digests: Sequence[int | None]) -> None:
-        """Add packable entries of distinct ids that are in no block."""
+    def add(self, entries: EntryColumns) -> None:
+        """Add entries of distinct ids that are in no block."""
         added = {}
-        for block in encode_blocks(ids, entries, digests):
+        for block in encode_blocks(entries):
             added[self._db.execute("INSERT INTO blocks (data) VALUES (?)", [block.data]).lastrowid or 0] = block.ids
         self.locator.add(added)
 

@@ -11,10 +11,10 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from itertools import compress, pairwise, repeat
-from operator import not_
+from itertools import pairwise, repeat
 
 import msgspec
+import numpy as np
 import pyarrow as pa
 
 from tocsin.schemas.records import DeadLetter
@@ -23,7 +23,7 @@ from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import IDS_AT_ONCE, StateStore
 from tocsin.stream.state.ties import is_tie
 from tocsin.stream.workers import indexer, spool
-from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry, merge
+from tocsin.stream.workers.entries import Entry, decode_entry, merge
 from tocsin.stream.workers.rows import Kind
 
 _letter_decoder = msgspec.msgpack.Decoder(DeadLetter)
@@ -75,6 +75,7 @@ class Resolver:
         self._advance = advance
         self._result = Resolution()
         self._uncontested: dict[bytes, int] = {}  # id to the partition of the task that indexed it
+        self._new: list[tuple[int, pa.Array]] = []  # further uncontested ids by task, until a known id needs them
         self._contested: dict[bytes, _Contest] = defaultdict(_Contest)
 
     def resolve(self, results: Sequence[pa.RecordBatch]) -> Resolution:
@@ -84,7 +85,7 @@ class Resolver:
             for start, stop in pairwise(run_bounds(kinds).tolist() if len(kinds) else ()):
                 keys, values = (column.slice(start, stop - start) for column in batch.columns[1:])
                 if kinds[start] == Kind.CHANGE:  # they belong to the task of the most recent segment row
-                    self._record(to_list(keys), to_list(values))
+                    self._record(keys, values)
                 elif kinds[start] == Kind.SEGMENT:
                     self._result.parts += map(indexer.partition_decoder.decode, to_list(values))
                 elif kinds[start] == Kind.REREAD_DEAD_LETTER:
@@ -100,30 +101,28 @@ class Resolver:
                 self._changelog.put_dead_letter(value)
         self._advance(0)
 
-    def _record(self, ids: list[bytes], values: list[bytes]) -> None:
-        """Merge a task's encoded entries. Those of new ids, as in an initial load, are written as they came."""
-        task, known = self._result.parts[-1].partition, self._store.find(ids)
-        entries, count = list(map(decode_entry, values)), len(ids)
-        is_changed = [True] * count
-        is_simple = [entry.partition >= 0 and id_ not in known for id_, entry in zip(ids, entries, strict=True)]
-        self._uncontested.update(zip(compress(ids, is_simple), repeat(task)))
-        for row in compress(range(count), map(not_, is_simple)):
-            old = known[ids[row]].entry if ids[row] in known else None
-            entries[row] = self._merge(task, ids[row], old, entries[row])
-            if entries[row] == old:
-                is_changed[row] = False
-                del known[ids[row]]
-            elif old is not None:
-                values[row] = encode_entry(entries[row])
-        if not all(is_changed):
-            ids, values = list(compress(ids, is_changed)), list(compress(values, is_changed))
-            entries = list(compress(entries, is_changed))
-        self._store.replace(known, ids, entries, time.time())
-        self._changelog.put_encoded(ids, values)
-        self._advance(count)
+    def _record(self, keys: pa.Array, values: pa.Array) -> None:
+        """Merge a task's encoded entries. Ordinary ones of new ids, as in an initial load, stay in their columns."""
+        task, known = self._result.parts[-1].partition, self._store.find(ids := to_list(keys))
+        is_new = np.array([id_ not in known for id_ in ids]) if known else np.ones(len(ids), np.bool_)
+        if (is_packed := self._store.pack(keys, values, is_new)).any():
+            self._new.append((task, keys.filter(is_packed)))
+            self._changelog.put_columns(self._new[-1][1], values.filter(is_packed))
+        while known and self._new:
+            earlier_task, earlier_ids = self._new.pop()
+            self._uncontested.update(zip(to_list(earlier_ids), repeat(earlier_task)))
+        changed: dict[bytes, Entry] = {}
+        for id_, value in zip(to_list(keys.filter(~is_packed)), to_list(values.filter(~is_packed)), strict=True):
+            old = known[id_].entry if id_ in known else None
+            if (new := self._merge(task, id_, old, decode_entry(value))) != old:
+                changed[id_] = new
+        replaced = {id_: known[id_] for id_ in changed if id_ in known}
+        self._store.replace(replaced, list(changed), list(changed.values()), time.time())
+        self._changelog.put(changed.items())
+        self._advance(len(ids))
 
     def _merge(self, task: int, id_: bytes, old: Entry | None, change: Entry) -> Entry:
-        """Return the new entry of an id that is known or rejected, and note whether it is contested."""
+        """Return an id's new entry, and note whether the id is contested."""
         new = change if old is None else merge(old, change)
         if old is not None and is_tie(old, change):
             self._result.tied.append(id_)

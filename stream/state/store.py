@@ -17,12 +17,15 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 import msgspec
+import numpy as np
+import pyarrow as pa
 from confluent_kafka import Message
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.state import entry_blocks, entry_rows
-from tocsin.stream.state.block_format import DamagedBlock, are_packable
+from tocsin.stream.state.block_format import DamagedBlock
 from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
+from tocsin.stream.state.entry_columns import Bools, EntryColumns, are_ordinary, decode_ordinary
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE, Digests, EntryRows
 from tocsin.stream.state.id_order import sort_by_id
 from tocsin.stream.state.summary import (
@@ -31,10 +34,10 @@ from tocsin.stream.state.summary import (
     Position,
     Status,
     check_format,
-    decode_records,
     digest_of,
+    split_records,
 )
-from tocsin.stream.workers.entries import Entry
+from tocsin.stream.workers.entries import Entry, decode_entry
 
 __all__ = ["FILE", "IDS_AT_ONCE", "POSITION_KEY", "Fingerprint", "Position", "StateStore", "Status", "Stored"]
 
@@ -103,22 +106,21 @@ class StateStore:
             found = Status(fingerprint=Fingerprint()) if row is None else _status_decoder.decode(row[0])
             self.status = found if isinstance(found, Status) else found[1]
             check_format(self.status.position, self._file)
-            if not self._blocks.locator.load():
-                with self.transaction():
+            with self.transaction():  # it also deletes the files that a crash has left
+                if not self._blocks.locator.load():
                     self._blocks.locate_all()
-            if self.status.fingerprint is None:
-                self._upgrade()
+                if self.status.fingerprint is None:
+                    self._upgrade()
             if self._db.execute("PRAGMA auto_vacuum").fetchone() == (0,):
                 with suppress(sqlite3.OperationalError):  # without room for a copy, the file only fails to shrink
                     self._db.execute("VACUUM")
 
     def _upgrade(self) -> None:
         """Give the entries of an earlier release unknown digests, so that the next comparison reads and packs them."""
-        with self.transaction():
-            if "digest" not in [name for _, name, *_ in self._db.execute("PRAGMA table_info(entries)")]:
-                self._db.execute("ALTER TABLE entries ADD COLUMN digest INTEGER DEFAULT 0")
-            self.recount()
-            self.mark_checked()
+        if "digest" not in [name for _, name, *_ in self._db.execute("PRAGMA table_info(entries)")]:
+            self._db.execute("ALTER TABLE entries ADD COLUMN digest INTEGER DEFAULT 0")
+        self.recount()
+        self.mark_checked()
 
     def close(self) -> None:
         """Close the database."""
@@ -183,8 +185,8 @@ class StateStore:
 
     def unknown(self, ids: Sequence[bytes]) -> list[bytes]:
         """Return the ids of which the state knows no write: they have no entry, or one of rejected records only."""
-        entries = self.get(ids)
-        return [id_ for id_ in ids if id_ not in entries or entries[id_].is_only_rejected]
+        found = self.find(ids)
+        return [id_ for id_ in ids if id_ not in found or found[id_].entry.is_only_rejected]
 
     def put(self, entries: Iterable[tuple[bytes, Entry]], now: float) -> None:
         """Insert or replace entries. Those that can expire do so counting from ``now``."""
@@ -194,7 +196,17 @@ class StateStore:
     def replace(self, old: Mapping[bytes, Stored], ids: Sequence[bytes], entries: Sequence[Entry], now: float) -> None:
         """Like `put` for distinct ids, given what `find` has just returned for exactly these."""
         self._remove(old)
-        self._add(ids, entries, [entry.digest if entry.record else digest_of(entry) for entry in entries], now)
+        self._add(ids, entries, list(map(digest_of, entries)), now)
+
+    def pack(self, ids: pa.Array, values: pa.Array, is_new: Bools) -> Bools:
+        """Store the ordinary ones among the encoded entries of new, distinct ids, if they are many. Return which."""
+        is_packed, new = np.zeros(len(ids), np.bool_), np.flatnonzero(is_new)
+        if len(new) >= PACKED_AT_ONCE:
+            rows, columns = decode_ordinary(*((ids, values) if is_new.all() else (ids.take(new), values.take(new))))
+            if len(rows) >= PACKED_AT_ONCE:
+                self._add_blocks(columns)
+                is_packed[new[rows]] = True
+        return is_packed
 
     def set_digests(self, digests: Mapping[bytes, int | None]) -> None:
         """Correct the digests of ids that have entries. This changes only the local copy."""
@@ -216,15 +228,19 @@ class StateStore:
         status.checked, status.packed = min(status.checked, last), min(status.packed, last)
 
     def _add(self, ids: Sequence[bytes], entries: Sequence[Entry], digests: Sequence[int | None], now: float) -> None:
-        self.status.fingerprint = self.fingerprint.plus(digests)
-        rows: Iterable[tuple[bytes, Entry, int | None]] = zip(ids, entries, digests, strict=True)
-        if len(ids) >= PACKED_AT_ONCE and sum(packable := are_packable(ids, entries, digests)) >= PACKED_AT_ONCE:
-            with self._explained(OSError):
-                self._blocks.add(
-                    [*compress(ids, packable)], [*compress(entries, packable)], [*compress(digests, packable)]
-                )
-            rows = () if all(packable) else compress(rows, map(not_, packable))
+        rows = list(zip(ids, entries, digests, strict=True))
+        if len(ids) >= PACKED_AT_ONCE and sum(ordinary := are_ordinary(ids, entries, digests)) >= PACKED_AT_ONCE:
+            self._add_blocks(EntryColumns.of(*zip(*compress(rows, ordinary), strict=True)))
+            rows = list(compress(rows, map(not_, ordinary)))
+        self.status.fingerprint = self.fingerprint.plus(digest for _, _, digest in rows)
         self._rows.put(rows, now)
+
+    def _add_blocks(self, entries: EntryColumns) -> None:
+        size, digest = self.fingerprint
+        total = int(np.bitwise_xor.reduce(entries.digests))
+        self.status.fingerprint = Fingerprint(size + len(entries.digests), digest ^ total)
+        with self._explained(OSError):
+            self._blocks.add(entries)
 
     def _compact(self) -> None:
         """Rewrite the blocks that are mostly removed, and pack new rows."""
@@ -238,7 +254,7 @@ class StateStore:
         for chunk in self._rows.digests(self.status.packed, last):
             found = self.find([id_ for id_, digest in chunk.items() if digest])
             entries, known = [stored.entry for stored in found.values()], [chunk[id_] for id_ in found]
-            ready.update(compress(found.items(), are_packable(list(found), entries, known)))
+            ready.update(compress(found.items(), are_ordinary(list(found), entries, known)))
             if len(ready) >= UNPACKED_ROWS:
                 self._store_again(ready)
                 ready = {}
@@ -287,10 +303,12 @@ class StateStore:
 
     def restore(self, records: Sequence[Message]) -> None:
         """Apply consecutive records of the state topic."""
-        position, entries, deleted = decode_records(records)
+        position, values, deleted = split_records(records)
         self.status.position = position or self.status.position
-        self.delete(deleted)
-        self.put(entries.items(), records[-1].timestamp()[1] / 1000)
+        self.delete([*deleted, *values])
+        ids, encoded = pa.array(list(values), pa.large_binary()), pa.array(list(values.values()), pa.large_binary())
+        others = list(compress(values, (~self.pack(ids, encoded, np.ones(len(ids), np.bool_))).tolist()))
+        self.replace({}, others, [decode_entry(values[id_]) for id_ in others], records[-1].timestamp()[1] / 1000)
 
     def clear(self) -> None:
         """Delete all entries."""

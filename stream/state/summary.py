@@ -12,7 +12,7 @@ from confluent_kafka import Message
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.offsets import Offsets
-from tocsin.stream.workers.entries import Entry, decode_entry
+from tocsin.stream.workers.entries import Entry
 
 POSITION_KEY = b"\xffposition"
 """The key of the state topic's record that holds the `Position`. It is not UTF-8, so no id can equal it."""
@@ -91,13 +91,14 @@ class Status(msgspec.Struct):
 _position_decoder = msgspec.msgpack.Decoder(Position)
 
 
-def decode_records(records: Sequence[Message]) -> tuple[Position | None, dict[bytes, Entry], list[bytes]]:
-    """Return the last position, the entries and the deleted ids in consecutive records of the state topic."""
-    latest, position = {record.key() or b"": record.value() for record in records}, None
+def split_records(records: Sequence[Message]) -> tuple[Position | None, dict[bytes, bytes], list[bytes]]:
+    """Return the last position, the encoded entries and the deleted ids in consecutive records of the state topic."""
+    latest, position = {record.key() or b"": record.value() or b"" for record in records}, None
     if encoded := latest.pop(POSITION_KEY, None):
         position = check_format(_position_decoder.decode(encoded), records[-1].topic() or "")
-    entries = {id_: decode_entry(value) for id_, value in latest.items() if value}
-    return position, entries, [id_ for id_, value in latest.items() if not value]
+    for id_ in (deleted := [id_ for id_, value in latest.items() if not value]):
+        del latest[id_]
+    return position, latest, deleted
 
 
 def check_format(position: Position, place: str) -> Position:

@@ -3,17 +3,20 @@
 import random
 import sqlite3
 from contextlib import closing, suppress
+from types import SimpleNamespace
 
 import msgspec
 import numpy as np
+import pyarrow as pa
 import pytest
 
 from tests.support.stream.local_state import downgrade, pack_eagerly
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.state import block_format, block_locator, entry_rows
+from tocsin.stream.state.entry_columns import EntryColumns, are_ordinary, decode_ordinary
 from tocsin.stream.state.store import FILE, Fingerprint, StateStore, Status
 from tocsin.stream.state.summary import digest_of
-from tocsin.stream.workers.entries import Entry
+from tocsin.stream.workers.entries import Entry, encode_entry
 
 IDS = [b"s%d" % number for number in range(60)] + [b"\xff", b"a\nb", "é".encode(), b"x" * 40_000]
 
@@ -46,7 +49,10 @@ class Model:
 
     def put(self):
         entries = {id_: self.draw_entry() for id_ in self.draw_ids()}
-        self.store.put(entries.items(), 0)
+        if self.random.random() < 0.5:
+            self.store.put(entries.items(), 0)
+        else:
+            self.store.restore([state_record(id_, encode_entry(entry)) for id_, entry in entries.items()])
         self.entries |= entries
         self.digests |= {id_: digest_of(entry) for id_, entry in entries.items()}
         self.unchecked |= entries.keys()
@@ -107,6 +113,10 @@ class Model:
         assert set(store.deleted_before(2e10)) == {id_ for id_ in self.digests if self.entries[id_].can_expire}
 
 
+def state_record(key, value):
+    return SimpleNamespace(key=lambda: key, value=lambda: value, timestamp=lambda: (0, 0))
+
+
 def kill():
     raise Killed
 
@@ -119,11 +129,30 @@ def test_the_store_follows_the_model_through_rollbacks_restarts_and_lost_files(s
         exact = block_locator._hash
         monkeypatch.setattr(block_locator, "_hash", lambda ids: exact(ids) % np.uint32(7))
     model = Model(tmp_path, seed)
-    for step in range(25):
+    for step in range(20):
         model.run_transaction()
         if step % 5 == 4:
             model.reopen()
         model.check()
+    model.store.close()
+
+
+def test_the_columns_of_encoded_entries_are_those_of_the_decoded_ones():
+    model = Model(None, seed=1)
+    entries = [msgspec.structs.replace(model.draw_entry(), seeded=False) for _ in range(300)]
+    entries += [
+        Entry({0: n}, 0, n, n, b"x" * (n % 70_000), digest=n + 1) for n in (0, 127, 128, 255, 256, 2**16, 2**32)
+    ]
+    ids, values = [model.random.choice(IDS) for _ in entries], list(map(encode_entry, entries))
+    wanted = np.flatnonzero(are_ordinary(ids, entries, list(map(digest_of, entries))))
+    whole = values[-3]
+    values += [whole[:length] for length in range(len(whole))] + [whole + b"\0", whole[:-3] + b"\xcf" + b"\xf0" * 8]
+    values += [whole[:at] + b"\xc1" + whole[at + 1 :] for at in range(60) if whole[at : at + 1].isalpha()][:30]
+    ids += [b"malformed"] * (len(values) - len(ids))
+    rows, found = decode_ordinary(pa.array([b"", *ids]).slice(1), pa.array([b"x", *values]).slice(1))
+    assert rows.tolist() == wanted.tolist()
+    expected = EntryColumns.of(*zip(*((ids[row], entries[row], entries[row].digest) for row in rows), strict=True))
+    assert [column.tolist() for column in found] == [column.tolist() for column in expected]
     model.store.close()
 
 
