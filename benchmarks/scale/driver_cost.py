@@ -49,7 +49,7 @@ def _write_batches(folder: Path, size: int, batch: int) -> list[Path]:
     """Write the keys and values of each micro-batch to a file."""
     workload, files = KeywordLoad(batch, sampled=b"none"), list[Path]()
     for number in range(size // batch + 1):
-        ids, bodies = workload.next_slice()
+        ids, bodies = workload.next_columns()
         if number == size // batch:
             count = min(UPDATES, batch)
             ids, bodies = ids_of(np.random.default_rng(1).choice(number * batch, count, replace=False)), bodies[:count]

@@ -168,7 +168,7 @@ def _load(job: BenchJob, workload: KeywordLoad, options: argparse.Namespace, out
         reached = (name for name, is_reached in (limits | {"disk": free < options.reserve_gb}).items() if is_reached)
         outcome.limited_by = outcome.limited_by or next(reached, "")
         if not outcome.limited_by and workload.size - indexed < AHEAD:
-            _publish_slice(producer, topic, *workload.next_slice())
+            _publish_slice(producer, topic, *workload.next_columns())
         elif indexed < workload.size:
             time.sleep(0.5)
         elif indexed:

@@ -50,7 +50,11 @@ class KeywordLoad:
             occurs[terms] = True
         self._candidates: list[dict[str, bytes]] = [{} for _ in range(CHECKED_EVENTS)]
 
-    def next_slice(self) -> tuple[list[bytes], list[bytes]]:
+    def next_slice(self) -> dict[str, bytes]:
+        """Return the record values of the next subscriptions by id."""
+        return {id_.decode(): body for id_, body in zip(*self.next_columns(), strict=True)}
+
+    def next_columns(self) -> tuple[list[bytes], list[bytes]]:
         """Return the keys and values of the next subscriptions."""
         term, taken = self._queries.with_seed(1 + self.size).columns(self._slice_size)
         terms, starts = term[taken], np.append(0, taken.sum(axis=1).cumsum())

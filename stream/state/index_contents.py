@@ -37,7 +37,7 @@ class _LiveSegment:
 
 
 class IndexContents:
-    """The live subscriptions of one version at a time. Moving to another reads only new segments and new deletions.
+    """The live subscriptions of one version at a time. Moving to another hashes only the newly deleted rows.
 
     Attributes
     ----------
@@ -95,8 +95,8 @@ class IndexContents:
             advance()
         for live, is_given in segments:
             is_given[live.deleted] = True
-            for ordinals in _chunks(np.flatnonzero(~is_given).astype(np.uint32), IDS_AT_ONCE):
-                yield live.segment.rows.ids.take(ordinals).to_list()
+            for others in _chunks(np.flatnonzero(~is_given).astype(np.uint32), IDS_AT_ONCE):
+                yield live.segment.rows.ids.take(others).to_list()
                 advance()
 
     def find_unstemmed(self) -> str | None:
@@ -115,7 +115,8 @@ class IndexContents:
             return known
         segment, deleted = self._cache.get(entry), read_deletions(self._layout, entry)
         if known is None:
-            digest, changed = 0, _live_ordinals(entry, deleted)
+            digest, changed = segment.digest, deleted
+            advance()  # a segment of an earlier format has no stored digest
         else:
             digest, changed = known.digest, np.setxor1d(known.deleted, deleted, assume_unique=True)
         for ordinals in _chunks(changed, ROWS_AT_ONCE):
@@ -130,10 +131,6 @@ class IndexContents:
             ordinals = find_live(live.segment, live.deleted, wanted)
             if len(ordinals := np.sort(ordinals[ordinals >= 0])):
                 yield live.segment.rows, ordinals
-
-
-def _live_ordinals(entry: SegmentEntry, deleted: Ordinals) -> Ordinals:
-    return np.delete(np.arange(entry.segment.count, dtype=np.uint32), deleted)
 
 
 def _chunks(ordinals: Ordinals, size: int) -> Iterator[Ordinals]:

@@ -154,9 +154,10 @@ class StateStore:
 
     @contextmanager
     def _explained(self, *others: type[Exception]) -> Iterator[None]:
+        explained: tuple[type[Exception], ...] = (sqlite3.Error, DamagedBlock, *others)
         try:
             yield
-        except (sqlite3.Error, DamagedBlock, *others) as error:
+        except explained as error:
             problem = f"cannot use {self._file} ({error})"
             if type(error) is sqlite3.DatabaseError or isinstance(error, DamagedBlock | msgspec.DecodeError):
                 for suffix in () if self._folder is None else ("", "-journal"):

@@ -38,7 +38,7 @@ def test_each_case_is_measured_and_tabulated(case):
 def test_the_candidates_of_the_scale_run_include_all_matches():
     workload, matcher = KeywordLoad(5_000), Matcher()
     for _ in range(2):
-        matcher.add_many({id_.decode(): json.loads(body) for id_, body in zip(*workload.next_slice(), strict=True)})
+        matcher.add_many({id_: json.loads(body) for id_, body in workload.next_slice().items()})
     found = matcher.match_many(workload.events(CHECKED_EVENTS, top=0))
     assert all(found)
     assert (len(matcher), sum(map(len, found))) == (workload.size, workload.matches)
