@@ -41,13 +41,14 @@ def compared_attributes(expression: Expression) -> set[str]:
     return {name for leaf in comparing for name in names_of(leaf)}
 
 
-def describe_late_events(count: int, newest: int) -> str:
+def describe_late_events(count: int, newest: int, has_window: bool = False) -> str:
     """Return the warning about ignored events. ``newest`` is the time that made one late, in microseconds."""
     moment = to_datetime(newest)
+    remedy = "before they are older than the window" if has_window else "in order or lengthen the grace period"
     return (
         f"{count:,} late event{' was' if count == 1 else 's were'} ignored, because the policy had already seen the "
         f"time {newest if moment is None else moment.isoformat()}; if that time is wrong, change the policy's epoch, "
-        "and otherwise send the events in order or lengthen the grace period"
+        f"and otherwise send the events {remedy}"
     )
 
 
