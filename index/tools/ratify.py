@@ -18,6 +18,7 @@ from tocsin.index.events.lazy import LazySequence
 from tocsin.index.logic.scopes import scoped_expression
 from tocsin.index.reference.oracle import match_subscription, matches
 from tocsin.index.reference.ranking import Match, group_of
+from tocsin.index.reference.routing import sees_tombstones
 from tocsin.index.search.reader import LiveSegment, MergedMatches, Snapshot
 from tocsin.index.segments.deletions import Ordinals
 from tocsin.index.tools.result_rule import ranking_violation, score_violation
@@ -78,11 +79,20 @@ class EventResult:
         The event from the reference decoder.
     default_top, defaults
         The top-k limit and the ranking of an event without its own.
+    is_tombstone
+        Whether the event stands for a tombstone that is forwarded.
     """
 
     def __init__(
-        self, block: BlockResult, row: int, event: Event, default_top: int, defaults: Ranking = NO_RANKING
+        self,
+        block: BlockResult,
+        row: int,
+        event: Event,
+        default_top: int,
+        defaults: Ranking = NO_RANKING,
+        is_tombstone: bool = False,
     ) -> None:
+        self.is_tombstone = is_tombstone
         self._snapshot, self._row, self._event = block.snapshot, row, event
         self._top = default_top if event.top is None else event.top
         self._plain = block.snapshot.without_policies.segments
@@ -123,6 +133,7 @@ class EventResult:
         if subscription is None:
             subscription = address.live.segment.rows.subscription(address.ordinal)
             is_excluded = is_excluded or _fails_guard(subscription, self._event)
+        is_excluded = is_excluded or (self.is_tombstone and not sees_tombstones(subscription))
         points = None if is_excluded else match_subscription(subscription, self._event)
         id_ = subscription.id.encode()
         expected = None if points is None else Match(id_, points, group_of(subscription.labels, self._rules))

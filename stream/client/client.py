@@ -15,6 +15,7 @@ from tocsin.index.api.alert_policy import AlertPolicy
 from tocsin.index.api.conversion import EventInput, check_id_type
 from tocsin.index.api.results import Incident, Subscription
 from tocsin.index.api.tables import Table
+from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Mode, Notification
 from tocsin.stream.client import encoding
 from tocsin.stream.client.closeable import Closeable
@@ -230,7 +231,7 @@ class Client(Closeable):
 
     def publish(
         self,
-        event: EventInput,
+        event: EventInput | None,
         *,
         key: str | bytes | None = None,
         headers: HeadersInput | None = None,
@@ -241,12 +242,14 @@ class Client(Closeable):
         The call waits for the brokers' acknowledgement. ``headers`` is a mapping or a list of pairs, with text or bytes
         as values. ``timestamp`` is the event's time, with a time zone; by default now.
 
+        With ``events.format = "bytes"``, text and bytes are sent as they are. If the job forwards, None is a tombstone.
+
         Raises
         ------
         ValidationError
             The event is invalid and was not sent.
         """
-        encoding.require_json(self.settings.events.format, "events")
+        encoding.require_writable_events(self.settings)
         return self._gateway.publish(to_record(event, key, to_headers(headers), timestamp, self.settings))
 
     def publish_many(
@@ -268,12 +271,12 @@ class Client(Closeable):
         ValueError
             ``keys`` or ``timestamps`` has another length than ``events``. This is detected when the shorter one ends.
         """
-        encoding.require_json(self.settings.events.format, "events")
+        encoding.require_writable_events(self.settings)
         return self._gateway.publish_many(to_records(events, keys, to_headers(headers), timestamps, self.settings))
 
     def event_sender(self) -> Sender:
         """Return a sender for JSON events that the caller has validated."""
-        encoding.require_json(self.settings.events.format, "events")
+        encoding.require_writable_events(self.settings)
         return Sender(self.settings, self.settings.topics.event_topics[0], self.connection)
 
     def notifications(
@@ -307,6 +310,11 @@ class Client(Closeable):
             member skips count as handled.
         auto_commit
             Whether a group's matches count as handled once you ask for more, or only at `Stream.commit`.
+
+        Raises
+        ------
+        TocsinError
+            The topic holds original records. A job that forwards has notifications only for its alerts.
         """
         if not (group is None or (isinstance(group, str) and group)):
             raise ValueError(f"group must be the name of a consumer group, or None; got {group!r:.60}")
@@ -314,7 +322,7 @@ class Client(Closeable):
             raise ValueError("auto_commit=False needs a group, because only a group has a position to commit")
         chosen = NotificationFilter.of(subscription, prefix, labels)
         options = StreamOptions(from_beginning, timeout, group, auto_commit)
-        return self._gateway.notifications(self._output_topics(topic, chosen.is_set), chosen, options)
+        return self._gateway.notifications(self.notification_topics(topic, chosen.is_set), chosen, options)
 
     def notification_reader(self, topic: str | None, from_beginning: bool, all_outputs: bool = False) -> TopicReader:
         """Return a reader for the undecoded records of an output topic.
@@ -322,7 +330,7 @@ class Client(Closeable):
         Without a ``topic``, it reads ``topics.notifications``, and with ``all_outputs`` also ``topics.outputs``. A
         subscription can move among these at any time, so its matches can be in any of them.
         """
-        first, *others = self._output_topics(topic, all_outputs)
+        first, *others = self.notification_topics(topic, all_outputs)
         check_output_topic(self.connection, first)
         return TopicReader(self.settings, first, from_beginning, self.connection, others=others)
 
@@ -333,6 +341,7 @@ class Client(Closeable):
         reason: str | None = None,
         topic: str | None = None,
         key: str | bytes | None = None,
+        destination: str | None = None,
     ) -> list[DeadLetter]:
         """Return the records that the job rejected, oldest first.
 
@@ -344,19 +353,40 @@ class Client(Closeable):
             Return only those with this reason code, such as ``filter.syntax``, or this kind, such as ``filter``.
         topic, key
             Return only those from this topic, or with this key.
+        destination
+            Return only those that this topic did not take.
         """
         if last is not None and last < 1:
             raise ValueError(f"last must be at least 1, or None for all; got {last}")
-        return self._gateway.dead_letters(Selection(reason, topic, None if key is None else encoding.to_key(key)), last)
+        chosen = Selection(reason, topic, None if key is None else encoding.to_key(key), destination=destination)
+        return self._gateway.dead_letters(chosen, last)
 
     def replay(self, letters: Iterable[DeadLetter]) -> Replay:
-        """Send dead letters back to their topics. A subscription is skipped if its id has a newer record."""
+        """Send dead letters back to their topics. A subscription is skipped if its id has a newer record.
+
+        A record that a destination did not take goes to that destination alone, without being matched again.
+        """
         return self._gateway.replay(letters)
 
-    def _output_topics(self, topic: str | None, all_outputs: bool) -> list[str]:
-        topics = self.settings.topics
-        outputs = topics.notification_topics if all_outputs and not topic else ()
-        return [topic or topics.notifications, *(name for name in outputs if name != topics.notifications)]
+    def notification_topics(self, topic: str | None, all_outputs: bool) -> list[str]:
+        """Return the topics that `notification_reader` reads. Of a prefix, these are the topics that exist now."""
+        topics, permitted = self.settings.topics, self.settings.permitted_topics
+        if topic is not None and topic == topics.unmatched:
+            raise TocsinError(f"the topic {topic} holds original records, not notifications; use a Kafka consumer")
+        if self.settings.job.forwards:
+            if (
+                topics.alert_notifications is None
+                or (topic or topics.alert_notifications) != topics.alert_notifications
+            ):
+                raise TocsinError(
+                    f'with job.emit = "forward", the topic {topic or topics.notifications} holds original records, not '
+                    f"notifications; read it with a Kafka consumer; only topics.alert_notifications has notifications"
+                )
+            return [topics.alert_notifications]
+        if topic or not all_outputs:
+            return [topic or topics.notifications]
+        existing = self._gateway.existing_topics() if permitted.prefixes else ()
+        return [*permitted.names, *sorted(filter(permitted.has_by_prefix, existing))]
 
     def _set_paused(self, id_: str, paused: bool, wait: bool, seconds: float) -> Receipt:
         encoding.require_json(self.settings.subscriptions.format)

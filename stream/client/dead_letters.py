@@ -12,7 +12,7 @@ from confluent_kafka import Message
 
 from tocsin.stream.client.reader import headers_of
 from tocsin.stream.client.results import DeadLetter
-from tocsin.stream.kafka.dead_letter_record import TRUNCATED, Origin
+from tocsin.stream.kafka.dead_letter_record import DESTINATION, ORIGINAL_PREFIX, TRUNCATED, Origin
 from tocsin.stream.kafka.output_topics import GENERATED_KEY
 
 
@@ -29,7 +29,12 @@ def decode_dead_letter(record: Message) -> DeadLetter | None:
         timestamp=record.timestamp()[1],
         key=None if GENERATED_KEY in texts else record.key(),
         value=record.value(),
-        headers=tuple((name, value) for name, value in headers if not name.startswith("tocsin.")),
+        headers=tuple(
+            (name.removeprefix(ORIGINAL_PREFIX), value)
+            for name, value in headers
+            if name.startswith(ORIGINAL_PREFIX) or not name.startswith("tocsin.")
+        ),
+        destination=texts.get(DESTINATION),
         truncated=TRUNCATED in texts,
         event_timestamp=int(millis)
         if re.fullmatch("[0-9]{1,19}", millis := texts.get("tocsin.timestamp", ""))
@@ -51,6 +56,8 @@ class Selection:
         The partitions and offsets of the rejected records.
     foreign
         The number of records seen so far that are not dead letters.
+    destination
+        The topic that did not take the record.
     """
 
     reason: str | None = None
@@ -58,6 +65,7 @@ class Selection:
     key: bytes | None = None
     positions: Collection[tuple[int, int]] = ()
     foreign: int = 0
+    destination: str | None = None
 
     def select(self, records: Iterable[Message]) -> Iterator[DeadLetter]:
         """Yield the chosen dead letters."""
@@ -78,6 +86,7 @@ class Selection:
         return (
             self.reason in (None, letter.reason, letter.reason.partition(".")[0])
             and self.topic in (None, letter.topic)
+            and self.destination in (None, letter.destination)
             and self.key in (None, letter.key)
             and (not self.positions or (letter.partition, letter.offset) in self.positions)
         )

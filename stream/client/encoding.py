@@ -24,6 +24,12 @@ def require_json(format_: str, table: str = "subscriptions") -> None:
         raise TocsinError(f"the client writes JSON, but {table}.format is {format_}; use a producer for that format")
 
 
+def require_writable_events(settings: Settings) -> None:
+    """Fail unless the job can read the client's events, which are JSON or are not decoded."""
+    if settings.events.format != "bytes":
+        require_json(settings.events.format, "events")
+
+
 def subscription_key(id_: str, settings: Settings) -> bytes:
     """Validate an id and return it as a record key."""
     key = conversion.to_utf8(conversion.check_id_type(id_))
@@ -58,7 +64,9 @@ def check_subscription(id_: str, value: bytes, settings: Settings, warn: Warn | 
 
 
 def event_value(event: EventInput, settings: Settings) -> bytes:
-    """Validate an event and return it as JSON."""
+    """Validate an event and return it as JSON. If the job does not decode bodies, any text or bytes are valid."""
+    if settings.events.format == "bytes" and isinstance(event, str | bytes):
+        return to_key(event)
     value = conversion.to_event_text(event)
-    decode_event(value, None, settings.limits)
+    decode_event(value, None, settings.limits, settings.ignores_ranking)
     return value

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from tocsin.index.api.conversion import EventInput, JsonText, to_microseconds
 from tocsin.index.api.tables import Table, iterate_rows
@@ -22,7 +22,7 @@ class EventRecord(NamedTuple):
     """A valid event. ``millis`` is its timestamp, or None for the time at which it is sent."""
 
     key: bytes | None
-    value: bytes
+    value: bytes | None
     headers: Headers = ()
     millis: int | None = None
 
@@ -38,11 +38,11 @@ def producer_options(headers: Headers, millis: int | None) -> dict[str, Any]:
 
 
 def to_record(
-    event: EventInput, key: str | bytes | None, headers: Headers, timestamp: datetime | None, settings: Settings
+    event: EventInput | None, key: str | bytes | None, headers: Headers, timestamp: datetime | None, settings: Settings
 ) -> EventRecord:
-    """Validate an event, or raise `ValidationError`."""
+    """Validate an event, or raise `ValidationError`. For a job that forwards, None is a tombstone."""
     millis = None if timestamp is None else to_millis(to_microseconds(timestamp))
-    value = encoding.event_value(event, settings)
+    value = None if event is None and settings.job.forwards else encoding.event_value(cast(EventInput, event), settings)
     return EventRecord(None if key is None else encoding.to_key(key), value, headers, millis)
 
 

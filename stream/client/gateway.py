@@ -77,6 +77,10 @@ class Gateway(Closeable):
         """Open a stream over the output topics."""
 
     @abstractmethod
+    def existing_topics(self) -> Iterable[str]:
+        """Return the names of the topics that exist now."""
+
+    @abstractmethod
     def dead_letters(self, selection: Selection, last: int | None) -> list[DeadLetter]:
         """Return the latest rejected records, oldest first."""
 

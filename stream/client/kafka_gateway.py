@@ -35,6 +35,7 @@ from tocsin.stream.common import deadline
 from tocsin.stream.config.query_names import alert_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.store import AlertCount, MatchCount, alert_counts, match_counts, top_matches
+from tocsin.stream.kafka import clients
 
 Counts = TypeVar("Counts")
 
@@ -134,6 +135,9 @@ class KafkaGateway(Gateway):
             return Stream(reader, decode, options.timeout)
         member = GroupReader(self._connection, options.group, topics, chosen, options.auto_commit)
         return Stream(member, decode, options.timeout, member.commit)
+
+    def existing_topics(self) -> Iterable[str]:
+        return clients.connect(self._settings)
 
     def dead_letters(self, selection: Selection, last: int | None) -> list[DeadLetter]:
         topic = self._settings.topics.dead_letters

@@ -32,6 +32,7 @@ from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka.dead_letter_record import Headers
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, merge, supersedes
+from tocsin.stream.workers.routing_rules import RoutingRules
 
 MAX_SUBSCRIPTIONS, MAX_BYTES = 2_000_000, 2**30
 """Limits on the new set, which is held in memory so that it is valid as a whole before anything is sent."""
@@ -54,7 +55,8 @@ class NewSet:
         self.records: dict[bytes, tuple[bytes, bytes]] = {}  # id to JSON record and fingerprint
         self._bytes = 0
         self._check_engine = _engine_check(settings.job.engine)
-        self._output_topics = settings.topics.notification_topics
+        self._output_topics = settings.permitted_topics
+        self._routing = RoutingRules.of(settings)
 
     def add(self, subscription: records.Subscription, value: bytes) -> None:
         """Add a decoded subscription with its JSON record.
@@ -69,6 +71,7 @@ class NewSet:
         check_id_has_prefix(subscription.id, self.prefix or "")
         self._check_engine(subscription)
         check_topic_permitted(subscription, self._output_topics)
+        self._routing.check(subscription)
         self.records[subscription.id.encode()] = value, _fingerprint(encode_subscription(subscription))
         self._bytes += len(value)
         if len(self.records) > MAX_SUBSCRIPTIONS or self._bytes > MAX_BYTES:

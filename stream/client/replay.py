@@ -1,4 +1,4 @@
-"""Sends dead letters back to the topics that they came from."""
+"""Sends dead letters back to the topics that they came from, or on to the destination that did not take them."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from confluent_kafka import Message
 
 from tocsin.stream.client.connection import Connection
 from tocsin.stream.client.reader import entry_of, headers_of, read_topic
+from tocsin.stream.client.redelivery import redeliver
 from tocsin.stream.client.results import DeadLetter, Receipt, Replay
 from tocsin.stream.client.sender import Sender
 from tocsin.stream.client.transaction import Transactions, Write, keys_of_others
@@ -32,7 +33,11 @@ def replay(connection: Connection, letters: Iterable[DeadLetter]) -> Replay:
     topics, result = connection.settings.topics, Replay([], [])
     by_topic: dict[str, list[DeadLetter]] = defaultdict(list)
     seen: set[tuple[str, bytes]] = set()
+    undelivered: list[DeadLetter] = []
     for letter in letters:
+        if letter.destination is not None:
+            undelivered.append(letter)
+            continue
         identity = letter.topic, _first_position(letter)
         if letter.topic != topics.subscriptions and letter.topic not in topics.event_topics:
             result.skipped.append((letter, "it is not from one of the job's input topics"))
@@ -58,6 +63,8 @@ def replay(connection: Connection, letters: Iterable[DeadLetter]) -> Replay:
                     headers.append((ORIGINAL_TIME_HEADER, b"%d" % millis))
                 sender.send(letter.key, letter.value, partition=letter.partition, headers=headers)
         result.sent.extend(events)
+    if undelivered:
+        redeliver(connection, undelivered, result)
     return result
 
 

@@ -40,6 +40,8 @@ class DeadLetter(msgspec.Struct, JsonResult, frozen=True):
         Whether the key or the value was cut to fit the dead-letter topic.
     event_timestamp
         The timestamp of a rejected event, if it had one and the job recorded it, which release 0.2.0 did not.
+    destination
+        The topic that did not take a valid record. A replay sends it only there.
     """
 
     reason: str
@@ -53,6 +55,7 @@ class DeadLetter(msgspec.Struct, JsonResult, frozen=True):
     headers: tuple[tuple[str, bytes | None], ...] = ()
     truncated: bool = False
     event_timestamp: int | None = None
+    destination: str | None = None
 
     @property
     def origin(self) -> Receipt:

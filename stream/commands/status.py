@@ -120,6 +120,8 @@ def _rates(rates: Rates) -> Iterator[tuple[str, str]]:
     if rates.latency_p50_seconds is not None and rates.latency_p99_seconds is not None:
         p50, p99 = rates.latency_p50_seconds * 1000, rates.latency_p99_seconds * 1000
         yield "latency", f"p50 about {p50:,.0f} ms, p99 about {p99:,.0f} ms since the job started"
+    if rates.unmatched_events:
+        yield "unmatched", f"{rates.unmatched_events:,} since the job started"
     letters = ", ".join(f"{reason} {count:,}" for reason, count in rates.dead_letters.items())
     yield (
         "dead letters",

@@ -6,15 +6,15 @@ import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import closing
-from itertools import count
 from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.budget import TransactionBudget
+from tocsin.stream.commit.destination_checks import FailedRecords
 from tocsin.stream.commit.record_writer import Overdue, RecordWriter
-from tocsin.stream.commit.transaction_errors import cause_of, transaction_error
+from tocsin.stream.commit.transaction_errors import FENCED, cause_of, transaction_error
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.query_names import SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
@@ -74,8 +74,10 @@ class TransactionalProducer:
         self._group.close()
 
     def _create_producer(self) -> None:
-        self._producer = Producer(self.topics.producer | {"throttle_cb": self.budget.on_throttle})
-        self._writer = RecordWriter(self._settings, self.topics, self._producer)
+        reports = FailedRecords()
+        callbacks = reports.configuration(self.topics) | {"throttle_cb": self.budget.on_throttle}
+        self._producer = Producer(self.topics.producer | callbacks)
+        self._writer = RecordWriter(self._settings, self.topics, self._producer, reports)
 
     def _record_commit(self, offsets: Offsets) -> None:
         """Only offsets postpone `keep_alive`: they would expire although transactions without them continue."""
@@ -87,25 +89,28 @@ class TransactionalProducer:
 
         Return False if it was aborted because the brokers were too slow. ``is_last`` gives them more time.
         """
-        for attempt in count(1):
+        attempt = 0
+        while True:
             began, writer = time.monotonic(), self._writer
-            writer.letters, writer.waited, writer.deadline = Counter(), 0.0, self.budget.deadline(began, is_last)
+            writer.letters = Counter()
+            writer.begin(self.budget.deadline(began, is_last))
             try:
                 self._producer.begin_transaction()
                 fill()
                 writer.flush()
                 call_with_retries(self._producer.commit_transaction, REQUEST_SECONDS)
             except Overdue:
-                self._abort(began)
-                # The abort has dropped the queued records, and librdkafka reuses their sequence numbers. A broker that
-                # has written some of them would take the next records for duplicates, unless the epoch is new.
-                if self._writer is writer:
-                    self._replace_producer(began)
+                self._start_over(began)
                 break
             except KafkaException as exception:
                 error = cause_of(self._producer, exception.args[0])
                 if self._recover_from_timeout(error, began):
                     break
+                if not error.fatal() and error.code() not in FENCED and (blamed := writer.blame()):
+                    self.topics.blame(blamed)  # bounds these attempts
+                    self._start_over(began)
+                    continue
+                attempt += 1
                 out_of_order = error.fatal() and error.code() == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER
                 if not (error.txn_requires_abort() or out_of_order) or attempt == ATTEMPTS:
                     raise self._fatal(error, time.monotonic() - began) from exception
@@ -116,8 +121,20 @@ class TransactionalProducer:
                 self._abort(began, renew=attempt > 1 and error.code() == KafkaError.INVALID_PRODUCER_ID_MAPPING)
                 self.topics.adapt_to(error)
             else:
+                self.topics.forgive()
                 return True
         return False
+
+    def _start_over(self, began: float) -> None:
+        """Abort a transaction that may have queued records, and replace the producer.
+
+        The abort drops those records, and librdkafka reuses their sequence numbers. A broker that has written some of
+        them would take the next records for duplicates, unless the epoch is new.
+        """
+        writer = self._writer
+        self._abort(began)
+        if self._writer is writer:
+            self._replace_producer(began)
 
     def _abort(self, began: float, renew: bool = False) -> None:
         """Abort the current transaction. A fenced producer often learns of the fencing only here."""

@@ -6,18 +6,24 @@ import math
 import time
 from collections import Counter
 from collections.abc import Iterable
+from contextlib import suppress
 from itertools import islice
 
 import msgspec
-from confluent_kafka import Producer
+from confluent_kafka import KafkaError, KafkaException, Producer
 
 from tocsin.schemas.records import DeadLetter
+from tocsin.stream.commit.destination_checks import DestinationChecks, FailedRecords, Gate
 from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.encoding.alert_log import split_message
-from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record
-from tocsin.stream.kafka.output_topics import OutputTopics
+from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
+from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record, header_bytes
+from tocsin.stream.kafka.destinations import Rejection
+from tocsin.stream.kafka.output_topics import OutputTopics, describe_removal, generate_key
+from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.workers import rows
+from tocsin.stream.workers.original_records import Original, decode_original, split_forwarded
 from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.transaction_parts import Row
 
@@ -29,6 +35,9 @@ GRACE_SECONDS = 0.2
 OVERLAP_BYTES = 250_000
 """Offsets are sent while this much is unacknowledged. Behind more, their request could time out under a quota."""
 
+WATCH_SECONDS = 1.0
+"""While records are unacknowledged, their destinations are looked up at this interval."""
+
 _letter_decoder = msgspec.msgpack.Decoder(DeadLetter)
 
 
@@ -37,7 +46,7 @@ class Overdue(Exception):
 
 
 class RecordWriter:
-    """Produces records in the producer's open transaction.
+    """Produces records in the producer's open transaction. The producer must report to ``reports``.
 
     Attributes
     ----------
@@ -49,23 +58,45 @@ class RecordWriter:
         The seconds spent waiting for the brokers.
     """
 
-    def __init__(self, settings: Settings, topics: OutputTopics, producer: Producer) -> None:
+    def __init__(
+        self, settings: Settings, topics: OutputTopics, producer: Producer, reports: FailedRecords | None = None
+    ) -> None:
         self.letters: Counter[tuple[str, str]] = Counter()
         self.deadline, self.waited = math.inf, 0.0
-        self._notifications = settings.topics.notifications
+        self._notifications = settings.topics.alert_notifications or settings.topics.notifications
+        self._settings = settings
         self._dead_letters = settings.topics.dead_letters
         self._state = state_topic_of(settings)
         self._alert_log = alert_topic_of(settings)
         self._topics = topics
         self._producer = producer
+        self._checks = DestinationChecks(topics)
+        self._gates: dict[str, Gate] = {}
+        self._reports = FailedRecords() if reports is None else reports
+        self._watched_at = 0.0
+
+    def begin(self, deadline: float) -> None:
+        """Prepare for a new transaction."""
+        self.deadline, self.waited, self._checks = deadline, 0.0, DestinationChecks(self._topics)
+        self._reports.clear()
+
+    def blame(self) -> dict[str, str]:
+        """Return the destinations that have failed the transaction, each with the cause."""
+        if not self._checks.is_in_use:
+            return {}
+        with suppress(KafkaException):
+            self._producer.flush(WATCH_SECONDS)  # serves the reports
+        return self._checks.blame(self._reports)
 
     def write(self, part: Iterable[Row]) -> list[Row]:
         """Produce the rows that are records, in order, and return the others."""
         others: list[Row] = []
         produce, topic, notification = self._producer.produce, self._notifications, int(Kind.NOTIFICATION)
         limit, remaining, state = self._topics.record_bytes[topic], iter(part), int(Kind.STATE)
+        limit, forwarded = -1 if self._settings.job.forwards else limit, int(Kind.FORWARDED)
         while True:
             kind = None
+            self._gates.clear()
             for kind, key, value in islice(remaining, ROWS_PER_POLL):
                 # Nearly every row takes this branch. Keyword arguments would double the cost of the call.
                 if kind == notification and key is not None and len(key) + len(value) <= limit:
@@ -74,6 +105,8 @@ class RecordWriter:
                     except BufferError:
                         self._producer.poll(0.1)
                         self.send(topic, key, value, [])
+                elif kind == forwarded:
+                    self._forward(key, value)
                 elif kind == state:
                     self._write_state(key, value or None)
                 elif not self._write_row(kind, key, value):
@@ -86,24 +119,93 @@ class RecordWriter:
         """Produce one record, waiting while the producer's queue is full."""
         if key is None:
             key, headers = self._topics.key_for(topic, headers)
-        while True:
-            try:
-                self._producer.produce(topic, value=value, key=key, headers=headers, partition=partition)
-            except BufferError:
-                if (began := time.monotonic()) > self.deadline:
-                    raise Overdue from None
-                self._producer.poll(0.1)
-                self.waited += time.monotonic() - began
-            else:
-                return
+        self._produce(topic, key, value, headers, partition)
 
     def flush(self) -> None:
         """Wait until all records are acknowledged or have failed. The commit then reports a failure."""
         began = time.monotonic()
-        pending = self._producer.flush(max(self.deadline - began, GRACE_SECONDS))
-        self.waited += time.monotonic() - began
-        if pending:
-            raise Overdue
+        try:
+            while True:
+                seconds = max(self.deadline - time.monotonic(), GRACE_SECONDS)
+                is_last = seconds <= WATCH_SECONDS or not self._checks.is_in_use
+                if not self._producer.flush(seconds if is_last else WATCH_SECONDS):
+                    return
+                if is_last:
+                    raise Overdue
+                self._watch()
+        finally:
+            self.waited += time.monotonic() - began
+
+    def _produce(
+        self, topic: str, key: bytes | None, value: bytes | None, headers: Headers, partition: int, millis: int = 0
+    ) -> None:
+        while True:
+            try:
+                self._producer.produce(topic, value, key, partition=partition, timestamp=millis, headers=headers)
+            except BufferError:
+                if (began := time.monotonic()) > self.deadline:
+                    raise Overdue from None
+                self._producer.poll(0.1)
+                self._watch()
+                self.waited += time.monotonic() - began
+            except KafkaException as exception:
+                self._reports.add(topic, exception.args[0])
+                raise
+            else:
+                return
+
+    def _watch(self) -> None:
+        """End the wait for a destination that has been deleted. The producer would take it for a new topic."""
+        if self._checks.is_in_use and time.monotonic() - self._watched_at >= WATCH_SECONDS:
+            self._watched_at = time.monotonic()
+            for cause in self._checks.blame(self._reports).values():
+                raise KafkaException(KafkaError(KafkaError._UNKNOWN_TOPIC, cause))
+
+    def _forward(self, key: bytes | None, row: bytes) -> None:
+        name, ids, original = split_forwarded(row)
+        value, headers, millis, _, _, _ = original
+        topic, max_bytes, earliest, latest, needs_key = self._gates.get(name) or self._open_gate(name)
+        if ids is not None and (header := self._settings.notifications.ids_header):
+            headers = [*(one for one in headers or () if one[0] != header), (header, ids)]
+        if len(row) + len(key or b"") <= max_bytes and earliest <= millis <= latest and not (needs_key and key is None):
+            try:
+                self._producer.produce(topic, value, key, -1, None, None, millis, headers)
+            except (BufferError, KafkaException):  # the full call waits or records the error
+                self._produce(topic, key, value, headers or [], -1, millis)
+        else:
+            rejection = None if self._may_forward_to(topic) else describe_removal(topic)
+            self._route(topic, key, (value, headers, *original[2:]), rejection)
+
+    def _open_gate(self, name: str) -> Gate:
+        topic = name or self._settings.topics.notifications
+        gate = self._gates[name] = self._checks.gate(topic) if self._may_forward_to(topic) else Gate(topic)
+        return gate
+
+    def _may_forward_to(self, topic: str) -> bool:
+        return topic in self._topics.permitted and topic != self._settings.topics.alert_notifications
+
+    def _write_unmatched(self, key: bytes | None, original: Original) -> None:
+        """Place the record as Java's producer would. Unless the job forwards, its partitioner can be another."""
+        topic, partition = self._settings.topics.unmatched or "", -1
+        if key is not None and self._topics.producer["partitioner"] != JAVA_PARTITIONER:
+            count = self._checks.partitions(topic)
+            partition = partition_of(key, "murmur2", count) if count else -1
+        self._route(topic, key, original, None, partition)
+
+    def _route(
+        self, topic: str, key: bytes | None, original: Original, rejection: Rejection | None, partition: int = -1
+    ) -> None:
+        """Produce a record as it is, or a dead letter for this destination alone."""
+        value, headers, millis, source, place, offset = original
+        headers = headers or []
+        size = len(key or b"") + len(value or b"") + header_bytes(headers)
+        if rejection := rejection or self._checks.check(topic, size, millis, key is not None):
+            letter = DeadLetter(key, value, *rejection, source, place, offset, tuple(headers), millis or -1)
+            self._write_dead_letter(letter, topic)
+            return
+        if self._checks.needs_flush(topic, size):
+            self.flush()
+        self._produce(topic, key, value, headers, partition, millis)
 
     def _write_row(self, kind: int, key: bytes | None, value: bytes) -> bool:
         """Produce a row if it is a record, and return whether it is."""
@@ -115,6 +217,8 @@ class RecordWriter:
         elif kind == Kind.NOTIFICATION_WITH_TOPIC:
             topic, headers, value = rows.split_topic(value)
             self._write_notification(key, value, headers, topic)
+        elif kind == Kind.UNMATCHED:
+            self._write_unmatched(key, decode_original(value))
         elif kind == Kind.DEAD_LETTER:
             self._write_dead_letter(_letter_decoder.decode(value))
         elif kind == Kind.ALERT_LOG:
@@ -132,13 +236,17 @@ class RecordWriter:
 
     def _write_notification(self, key: bytes | None, value: bytes, headers: Headers, topic: str = "") -> None:
         topic = topic or self._notifications
-        if (letter := self._topics.rejection(topic, key, value, headers)) is not None:
+        if self._topics.routes and self._topics.permitted.has_by_prefix(topic) and not self._settings.job.forwards:
+            if key is None and self._checks.is_compacted(topic):
+                key, headers = generate_key(headers)
+            self._route(topic, key, (value, headers, 0, topic, -1, -1), None)
+        elif (letter := self._topics.rejection(topic, key, value, headers)) is not None:
             self._write_dead_letter(letter)
         else:
             self.send(topic, key, value, headers)
 
-    def _write_dead_letter(self, letter: DeadLetter) -> None:
+    def _write_dead_letter(self, letter: DeadLetter, destination: str = "") -> None:
         """Produce a dead letter with the original key and value, truncated if they exceed the record limit."""
-        key, value, headers = dead_letter_record(letter, self._topics.record_bytes[self._dead_letters])
+        key, value, headers = dead_letter_record(letter, self._topics.record_bytes[self._dead_letters], destination)
         self.send(self._dead_letters, key, value, headers)
         self.letters[letter.topic, letter.reason] += 1

@@ -31,11 +31,12 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.budget import PART_OF_TIMEOUT, TransactionBudget
+from tocsin.stream.commit.destination_checks import FailedRecords
 from tocsin.stream.commit.output import REQUEST_SECONDS
 from tocsin.stream.commit.record_writer import OVERLAP_BYTES, Overdue, RecordWriter
 from tocsin.stream.commit.run_claim import task_id
 from tocsin.stream.commit.task_rows import Batches, TaskInput, WorkerFunction, drain, is_error, peek_slot
-from tocsin.stream.commit.transaction_errors import cause_of
+from tocsin.stream.commit.transaction_errors import FENCED, cause_of
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
@@ -105,6 +106,8 @@ class Outcome(msgspec.Struct):
         Its copy of the budget.
     overdue
         The next offset and the bytes of a single event whose output the brokers did not acknowledge in time.
+    blamed
+        The destinations that failed its transaction, each with the cause.
     """
 
     slot: int
@@ -115,6 +118,7 @@ class Outcome(msgspec.Struct):
     error: tuple[int, str, float] | None = None
     budget: TransactionBudget | None = None
     overdue: tuple[int, int] | None = None
+    blamed: dict[str, str] = {}
 
 
 @dataclass
@@ -178,8 +182,10 @@ class PartitionOutput:
         self._plan = plan
         self._place = SourceTopics(settings.topics.event_topics).locate(slot)
         self._name = task_id(settings, *self._place)
-        self._producer = Producer(_producer_configuration(plan, self._name) | {"throttle_cb": self._budget.on_throttle})
-        self._writer = RecordWriter(settings, plan.topics, self._producer)
+        reports = FailedRecords()
+        callbacks = reports.configuration(plan.topics) | {"throttle_cb": self._budget.on_throttle}
+        self._producer = Producer(_producer_configuration(plan, self._name) | callbacks)
+        self._writer = RecordWriter(settings, plan.topics, self._producer, reports)
         self._held: list[pa.RecordBatch] = []
         self._summary: list[Row] = []
         self._part = _Part()
@@ -214,6 +220,9 @@ class PartitionOutput:
                 error, self._age()
             ):  # if a successor has fenced it, the next one finds out
                 return [self._time_out(output)]
+            if not error.fatal() and error.code() not in FENCED and (blamed := self._writer.blame()):
+                self.outcome.blamed = blamed
+                return [self._postpone(next(iter(blamed.values())))]
             self.outcome.error = error.code(), error.str(), self._age()
             _groups.clear()  # a consumer that has lost its broker repeatedly can stall permanently
             return [self._postpone(f"{error.str()} ({error.name()})")]
@@ -278,8 +287,8 @@ class PartitionOutput:
                 self.outcome.offset = found
                 raise _Overtaken
             self._producer.begin_transaction()
-            self._opened, self._writer.waited = time.monotonic(), 0.0
-            self._writer.deadline = self._budget.deadline(self._opened, is_last=self._spacing == 1)
+            self._opened = time.monotonic()
+            self._writer.begin(self._budget.deadline(self._opened, is_last=self._spacing == 1))
         producing = time.monotonic()
         for batch in self._held:
             self._summary += self._writer.write(rows_of(batch))

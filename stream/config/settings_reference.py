@@ -11,7 +11,7 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 from msgspec import Meta
 
 from tocsin.stream.config.secrets import MASK, display_value
-from tocsin.stream.config.setting_types import Engine, TopicName, TopicNames
+from tocsin.stream.config.setting_types import Engine, TopicName, TopicNames, TopicPatterns
 from tocsin.stream.config.settings_tables import SettingDefinition, Settings, describe_settings
 
 FILE_HEAD = """\
@@ -80,6 +80,7 @@ def settings_markdown() -> str:
     defined_elsewhere = {
         describe_type(TopicName): "a topic name",
         describe_type(TopicNames): "topic names",
+        describe_type(TopicPatterns): "topic names and prefixes",
         describe_type(Engine): "an [engine](engines.md)",
     }
     lines: list[str] = []

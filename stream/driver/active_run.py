@@ -28,6 +28,7 @@ from tocsin.stream.queries.query_plans import QueryPlans
 from tocsin.stream.queries.running_queries import RunningQueries
 from tocsin.stream.spark.gateway import NOTICE_SECONDS
 from tocsin.stream.spark.heartbeat import Heartbeat, wake
+from tocsin.stream.startup.body_check import check_no_body_is_read
 from tocsin.stream.startup.config_checks import notification_encoding
 from tocsin.stream.startup.preparation import StartupState
 from tocsin.stream.startup.stop_marker import StopMarker
@@ -145,11 +146,14 @@ class ActiveRun:
                 await_workers(awake, queries, stop)
             if not tenure.continues(prepared.progress.indexed):
                 return
+            if settings.events.format == "bytes":  # only now, so that a removal since the last run counts
+                check_no_body_is_read(context.place.address, settings.job.engine)
             context.metrics.begin_at(prepared.events_output.committed)
             queries.start(plans.events(), clients.spark_options(settings))
             compactor = later.enter_context(context.compactor(prepared.owner))  # merges would slow the load down
             auditor = later.enter_context(Auditor(prepared.state, prepared.progress, context.instruments.state.add))
-            message = f"ready: matching events from {topics.events}, notifications go to {topics.notifications}"
+            output = "records" if settings.job.forwards else "notifications"
+            message = f"ready: matching events from {topics.events}, {output} go to {topics.notifications}"
             context.become_ready("matching", message)
             supervisor = self._supervisor(queries, compactor)
             while not stop.wait(0.1) and tenure.continues(prepared.progress.indexed):

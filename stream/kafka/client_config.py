@@ -16,6 +16,8 @@ Configuration = dict[str, Any]
 REQUEST_SECONDS = 10.0
 """Timeout of one request. A silent broker delays a client this long before it turns to the broker's replacement."""
 
+JAVA_PARTITIONER = "murmur2_random"
+
 LOG = logging.getLogger("tocsin.kafka")
 """Receives librdkafka's log lines, which would otherwise go to the terminal. The job sends them to its log file."""
 LOG.addHandler(logging.NullHandler())
@@ -56,7 +58,7 @@ def producer(settings: Settings) -> Configuration:
         "queue.buffering.max.kbytes": 262_144,
         "queue.buffering.max.messages": 500_000,
         # Must agree with the partition check of subscriptions; consistent_random is librdkafka's default.
-        "partitioner": {"murmur2": "murmur2_random"}.get(settings.subscriptions.partitioner, "consistent_random"),
+        "partitioner": {"murmur2": JAVA_PARTITIONER}.get(settings.subscriptions.partitioner, "consistent_random"),
         **common(settings),
     }
 
@@ -76,6 +78,8 @@ def transactional_producer(settings: Settings, name: str) -> Configuration:
         "metadata.recovery.strategy": "none",
     }
     configuration, timeout = failover | producer(settings), settings.job.transaction_timeout_ms
+    if settings.job.forwards:  # a key keeps the partition that its consumers expect from Java's producer
+        configuration["partitioner"] = JAVA_PARTITIONER
     return configuration | {
         "transactional.id": name,
         "transaction.timeout.ms": timeout,

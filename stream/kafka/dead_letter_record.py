@@ -21,6 +21,12 @@ MESSAGE_BYTES: Final = 8_000
 
 TRUNCATED: Final = "tocsin.truncated"
 
+DESTINATION: Final = "tocsin.destination"
+"""The header that names the topic which did not take the record."""
+
+ORIGINAL_PREFIX: Final = "tocsin.header."
+"""Precedes the name of such a record's own header if that starts with ``tocsin.``, so that a replay can restore it."""
+
 
 class Origin(msgspec.Struct, frozen=True, rename=lambda name: f"tocsin.{name}"):
     """The decoded headers of a dead letter, as written by `tocsin.schemas.records.DeadLetter`."""
@@ -42,21 +48,29 @@ def header_bytes(headers: Headers) -> int:
     return sum(len(name.encode()) + len(value or "") + HEADER_BYTES for name, value in headers)
 
 
-def dead_letter_record(letter: DeadLetter, limit: int) -> tuple[bytes | None, bytes | None, Headers]:
+def dead_letter_record(
+    letter: DeadLetter, limit: int, destination: str = ""
+) -> tuple[bytes | None, bytes | None, Headers]:
     """Return a dead letter's key, value and headers, together at most ``limit`` bytes.
 
     An oversized record is truncated, the value before the key. The header ``tocsin.truncated`` then gives the kept and
-    original sizes: ``key 3 of 3, value 990000 of 1048576 bytes``.
+    original sizes: ``key 3 of 3, value 990000 of 1048576 bytes``. A record that its ``destination`` did not take also
+    counts as truncated if its headers do not fit, because it is replayed as it is.
     """
     headers: Headers = [(name, value[: min(MESSAGE_BYTES, limit // 4)]) for name, value in letter.headers()]
     # The original headers can hold the schema id or a CloudEvent's attributes, without which the value is useless.
     original: Headers = [(name, value) for name, value in letter.original_headers if not name.startswith("tocsin.")]
+    key, value = letter.key, letter.value
+    whole = len(key or b""), len(value or b"")
+    if destination:
+        headers.append((DESTINATION, destination.encode()))
+        original = [(ORIGINAL_PREFIX * name.startswith("tocsin.") + name, one) for name, one in letter.original_headers]
+        if sum(whole) + header_bytes(headers + original) <= limit:
+            return key, value, headers + original
     if header_bytes(original) <= limit // 4:
         headers += original
     room = limit - header_bytes(headers)
-    key, value = letter.key, letter.value
-    whole = len(key or b""), len(value or b"")
-    if sum(whole) <= room:
+    if sum(whole) <= room and not destination:
         return key, value, headers
     room = max(0, room - len(TRUNCATED) - HEADER_BYTES - 64)
     key = None if key is None else key[: max(room // 4, room - whole[1])]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import uuid
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -16,6 +17,7 @@ from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.dead_letter_record import Headers, header_bytes, record_bytes
+from tocsin.stream.kafka.destinations import Destinations, Rejection
 
 MIN_BYTES = 1_000
 """The lowest usable ``max.message.bytes``. A dead letter's headers must fit."""
@@ -25,6 +27,16 @@ DEFAULT_BATCH_BYTES = 1_000_000
 
 GENERATED_KEY = "tocsin.generated_key"
 """The header of a record that had no key, and was given one because its topic is compacted."""
+
+NOT_PERMITTED = "notification.topic_not_permitted"
+
+MAX_BLAMES = 2
+"""A topic that fails this many attempts at one transaction gets none of its records."""
+
+MAX_PRODUCERS = 4
+
+_destinations: dict[str, Destinations] = {}
+"""This process's descriptions of topics, for the latest few instances of `OutputTopics`."""
 
 
 class TopicConfig(NamedTuple):
@@ -54,7 +66,7 @@ def check_output_topics(settings: Settings, log: LogFunction) -> None:
                 f"the topic {topic} has max.message.bytes={config.max_bytes}, which is too low for the job's records; "
                 f"raise it to at least {MIN_BYTES}"
             )
-        elif config.compacted:
+        elif config.compacted and topic not in _copies(settings):
             log(
                 f"the topic {topic} is compacted, so Kafka keeps only the latest record of each key; set "
                 f"cleanup.policy=delete to keep them all"
@@ -77,11 +89,20 @@ class OutputTopics:
         That configuration, with batches that fit every topic, the internal ones too.
     record_bytes
         The maximum size of a record's key, value and headers, by topic.
+    permitted
+        The topics that a subscription may name.
+    routes
+        Whether the job writes to topics that can reject records; see `tocsin.stream.commit.destination_checks`.
     """
 
     def __init__(self, settings: Settings, producer: clients.Configuration) -> None:
         self._settings = settings
-        self._permitted = frozenset(settings.topics.notification_topics)
+        self.permitted = settings.permitted_topics
+        self.routes = bool(settings.job.forwards or settings.topics.unmatched or self.permitted.prefixes)
+        self._listed = frozenset(self.permitted.names)
+        self._admin = clients.common(settings) if self.routes else {}
+        self._token, self._generation = uuid.uuid4().hex, 0
+        self._blamed: dict[str, list[str]] = {}
         configs = _describe(settings)
         self._compacted = {topic for topic, config in configs.items() if config.compacted}
         own = int(producer["message.max.bytes"])
@@ -92,15 +113,43 @@ class OutputTopics:
         batch = min(int(producer.get("batch.size", DEFAULT_BATCH_BYTES)), *self.record_bytes.values())
         self.producer = producer | {"batch.size": batch}
 
+    def destinations(self) -> Destinations:
+        """Return this process's descriptions of topics, which outlive the copy of this object that a task gets."""
+        if (found := _destinations.get(self._token)) is None:
+            for token in list(_destinations)[:-MAX_PRODUCERS]:
+                _destinations.pop(token, None)
+            found = _destinations[self._token] = Destinations(self._admin)
+        if found.generation < self._generation:
+            found.refresh(list(found.known))
+            found.generation = self._generation
+        return found
+
+    def blame(self, causes: Mapping[str, str]) -> None:
+        """Record that these topics have failed a transaction. Each process will describe its topics again."""
+        self._generation += bool(causes)
+        for topic, cause in causes.items():
+            self._blamed.setdefault(topic, []).append(cause)
+
+    def refusal(self, topic: str) -> str:
+        """Return the cause if a topic has failed too many attempts to get a further one, otherwise an empty string."""
+        causes = self._blamed.get(topic, [])
+        return causes[-1] if len(causes) >= MAX_BLAMES else ""
+
+    def forgive(self) -> None:
+        """Give all topics a new chance, after a commit."""
+        self._blamed.clear()
+
     def rejection(self, topic: str, key: bytes | None, value: bytes, headers: Headers) -> DeadLetter | None:
         """Return the dead letter that replaces a notification if it cannot be written to its topic, otherwise None."""
         size = len(value) + header_bytes(headers) if headers else len(value)
-        if topic not in self._permitted:
-            reason = "notification.topic_not_permitted"
+        if self._settings.job.forwards and topic != self._settings.topics.alert_notifications:
+            reason = NOT_PERMITTED
             message = (
-                f"the subscription names the topic {topic}, which is no longer in topics.outputs; add it to that "
-                f"setting again, or update the subscription"
+                f"the job forwards records, so it writes no alert to the topic {topic}; set "
+                f"topics.alert_notifications, and let the subscription name no topic"
             )
+        elif topic not in self._listed:
+            reason, message = describe_removal(topic)
         elif size + len(key or b"") > (limit := self.record_bytes[topic]):
             reason = "notification.too_large"
             message = (
@@ -113,9 +162,7 @@ class OutputTopics:
 
     def key_for(self, topic: str, headers: Headers) -> tuple[bytes | None, Headers]:
         """Return the key and headers for a record without a key. A compacted topic rejects it, so it gets one."""
-        if topic not in self._compacted:
-            return None, headers
-        return uuid.uuid4().hex.encode(), [*headers, (GENERATED_KEY, b"true")]
+        return generate_key(headers) if topic in self._compacted else (None, headers)
 
     def adapt_to(self, error: KafkaError) -> None:
         """Prepare for the retry of an aborted transaction, in case a topic rejected a record without a key."""
@@ -126,8 +173,32 @@ class OutputTopics:
             }
 
 
+def generate_key(headers: Headers) -> tuple[bytes, Headers]:
+    """Return a random key, and the headers that mark it as such."""
+    return uuid.uuid4().hex.encode(), [*headers, (GENERATED_KEY, b"true")]
+
+
+def describe_removal(topic: str) -> Rejection:
+    """Return the rejection of a record whose subscription was accepted under other settings."""
+    return Rejection(
+        NOT_PERMITTED,
+        f"the subscription names the topic {topic}, which is no longer in topics.outputs; add it to that setting "
+        f"again, or update the subscription",
+    )
+
+
 def _names(settings: Settings) -> tuple[str, ...]:
-    return *settings.topics.notification_topics, settings.topics.dead_letters
+    return settings.topics.written_topics
+
+
+def _copies(settings: Settings) -> set[str | None]:
+    """Return the topics of forwarded records, which may well be compacted like their source."""
+    topics = settings.topics
+    return (
+        {*topics.notification_topics, topics.unmatched} - {topics.alert_notifications}
+        if settings.job.forwards
+        else set()
+    )
 
 
 def _with_internal(settings: Settings) -> tuple[str, ...]:

@@ -126,6 +126,11 @@ class Instruments:
             "tocsin_records", "Input records processed and committed, by query.", ["query"], registry=registry
         )
         self._matches = Counter("tocsin_matches", "Matches between events and subscriptions.", registry=registry)
+        self._unmatched = Counter(
+            "tocsin_unmatched_events",
+            "Valid events that matched nothing. Counted only when forwarding, or with topics.unmatched.",
+            registry=registry,
+        )
         self._dead_letters = Counter(
             "tocsin_dead_letters",
             "Records written to the dead-letter topic, by source topic and reason code.",
@@ -217,6 +222,7 @@ class Instruments:
         """Add the workers' counts and times for one micro-batch."""
         self._records.labels(query).inc(counts.records)
         self._matches.inc(counts.matches)
+        self._unmatched.inc(counts.unmatched)
         self._ratification.add(counts)
         for phase in WORKER_PHASES:
             self._workers.labels(phase).inc(getattr(counts, f"{phase}_ns") / 1e9)

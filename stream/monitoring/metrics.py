@@ -156,5 +156,7 @@ def format_line(
         text += f", {wait + spark + commit:.0f} ms per batch (wait {wait:.0f}, match {spark:.0f}, commit {commit:.0f})"
     if snapshot.subscriptions.records:
         text += f", {format_count(snapshot.subscriptions.records, 'subscription update')}"
+    if counts.unmatched:
+        text += f", {counts.unmatched:,} unmatched"
     dead = counts.dead_letters + snapshot.subscriptions.dead_letters
     return text + (f", {format_count(dead, 'dead letter')}" if dead else "")

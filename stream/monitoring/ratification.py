@@ -24,8 +24,9 @@ REPRODUCED_SETTINGS = (
     "kafka.bootstrap_servers",
     "topics.events",
     "events.format",
+    "events.ignore_ranking",
     "matching.analyser",
-    *(f"job.{name}" for name in ("top", "group_by", "group_limit", "rotate_ties")),
+    *(f"job.{name}" for name in ("emit", "top", "group_by", "group_limit", "rotate_ties")),
     *(f"limits.{name}" for name in ("record_bytes", "depth", "list_length", "attribute_length")),
 )
 """The settings, besides paths and the registry, that decide where an event is and what its result is."""

@@ -12,14 +12,14 @@ _CODES: Final = {
     ),
     "subscription": (
         "empty json utf8 avro avro_prefix record_too_large type missing_member unknown_member "
-        "filter_or_expression too_costly wrong_partition"
+        "filter_or_expression too_costly wrong_partition reads_body"
     ),
     "mode": "unknown shape",
     "threshold": "range missing without_mode weights",
     "validity": "inverted range",
     "labels": "too_large",
     "alert": "option combination unavailable",
-    "topic": "name not_permitted",
+    "topic": "name not_permitted mixed",
     "filter": "syntax empty too_long",
     "import": "unsupported ambiguous",
     "engine": "unsupported failed",
@@ -39,11 +39,12 @@ _CODES: Final = {
     "weights": "length range position conflict sum",
     "registry": "schema_unknown schema_invalid unavailable",
     "notification": "too_large topic_not_permitted",
+    "destination": "missing denied too_large timestamp no_key rejected",
     "record": "unforeseen",
 }
 """The second parts of the codes in ``docs/records.md``, by their first part."""
 
-_ONLY_EVENTS: Final = ("event", "notification")
+_ONLY_EVENTS: Final = ("event", "notification", "destination")
 _SHARED: Final = ("attribute", "record", "registry", "value")
 
 

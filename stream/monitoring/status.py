@@ -75,7 +75,7 @@ class IndexStatus(msgspec.Struct):
 
 
 class Rates(msgspec.Struct):
-    """The job's current throughput, and its latency, dead letters and ratification since startup."""
+    """The job's current throughput, and its latency, rejections and other counts since startup."""
 
     events_per_second: float
     matches_per_second: float
@@ -85,6 +85,7 @@ class Rates(msgspec.Struct):
     dead_letters: dict[str, int]
     ratified_pairs: int = 0
     ratification_differences: int = 0
+    unmatched_events: int = 0
 
 
 class _KeywordFields(msgspec.Struct, kw_only=True):
@@ -229,6 +230,7 @@ def _rates(url: str) -> Rates | None:
         dict(sorted(letters.items())),
         int(now.get(("tocsin_ratification_pairs_total", ""), 0)),
         int(now.get(("tocsin_ratification_differences_total", ""), 0)),
+        int(now.get(("tocsin_unmatched_events_total", ""), 0)),
     )
 
 

@@ -35,6 +35,7 @@ from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.workers.indexer import IndexTask
 from tocsin.stream.workers.match_task import JobRanking
 from tocsin.stream.workers.matcher import MatchTask
+from tocsin.stream.workers.routing_rules import RoutingRules
 from tocsin.stream.workers.spool import SpoolPlan, clear, inline_share
 
 SUBSCRIPTIONS_PAUSE_MS, EVENTS_PAUSE_MS = 50, 10
@@ -126,7 +127,8 @@ class QueryPlans:
             placing=PartitionCheck(self.settings.subscriptions.partitioner, partitions),
             shards=job.shards,
             spool=self._spool(SUBSCRIPTIONS, partitions),
-            output_topics=self.settings.topics.notification_topics,
+            output_topics=self.settings.permitted_topics,
+            routing=RoutingRules.of(self.settings),
             alerts_unavailable=alert_log if isinstance(alert_log, str) else "",
         )
         batches = SubscriptionBatches(
@@ -178,6 +180,7 @@ class QueryPlans:
             encoding=notification_encoding(self.settings),
             ratify=job.ratify,
             hides_unmatched=job.alert_hide_unmatched,
+            keeps_unmatched=self.settings.topics.unmatched is not None,
         )
         if self.pin is not None:
             self.pin.take(prepared.progress.version)

@@ -133,6 +133,7 @@ class TaskCommits:
         return partial(commit_partition, plan)
 
     def _complete(self, progress: _Progress, end: Offsets, marker: Callable[[], Rows]) -> tuple[Rows, CommitResult]:
+        self._output.topics.forgive()
         if self._output.covers(end):
             failpoints.reach("events.committed")
             self._output.keep_alive()  # under load the supervisor may never find the producer free
@@ -149,6 +150,7 @@ class TaskCommits:
         progress.head_starts.clear()
         outcomes = list(map(_outcome_decoder.decode, rows.values_of(results, Kind.OUTCOME)))
         self._output.budget.adopt([outcome.budget for outcome in outcomes if outcome.budget is not None])
+        self._output.topics.blame({topic: cause for outcome in outcomes for topic, cause in outcome.blamed.items()})
         for outcome in outcomes:
             progress.outcomes.append(outcome)
             if outcome.offset > self._output.committed.get(outcome.slot, 0):

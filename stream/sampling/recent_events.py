@@ -24,6 +24,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
 from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.startup.config_checks import event_decoding
+from tocsin.stream.workers.decoding import Decoding
 from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER, parse_original_time
 from tocsin.stream.workers.reference_decoding import decode_record
 
@@ -155,14 +156,17 @@ def _read(settings: Settings, ranges: Ranges) -> Iterator[Message]:
             yield from records
 
 
-def decode_records(settings: Settings, records: list[Message]) -> tuple[Sample, list[Message]]:
-    """Return the valid events, and their records."""
-    decoding = event_decoding(settings)
+def decode_records(
+    settings: Settings, records: list[Message], are_tombstones: bool = False
+) -> tuple[Sample, list[Message]]:
+    """Return the valid events, and their records. Tombstones are invalid, unless all records are taken for such."""
+    decoding = Decoding("bytes") if are_tombstones else event_decoding(settings)
     sample, valid = Sample([], [], [], 0), []
     for record in records:
         topic, headers = record.topic() or "", tuple(headers_of(record))
+        value = b"" if are_tombstones else record.value()
         try:
-            event, body = decode_record(decoding, topic, record.key(), record.value(), headers, record.timestamp()[1])
+            event, body = decode_record(decoding, topic, record.key(), value, headers, record.timestamp()[1])
         except ValidationError:
             continue
         sample.events.append(event)

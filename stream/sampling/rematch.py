@@ -10,10 +10,11 @@ from confluent_kafka import Message
 
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.reference.oracle import match_subscription
+from tocsin.index.reference.routing import sees_tombstones
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.shards import shard_numbers
 from tocsin.index.tools.live import require_subscription
-from tocsin.index.tools.ratify import Address, find_addresses
+from tocsin.index.tools.ratify import Address, BlockResult, find_addresses
 from tocsin.index.tools.verify import Difference, VerificationReport
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.reader import headers_of
@@ -27,6 +28,7 @@ from tocsin.stream.workers.probe_events import MatchedProbes, Probe
 from tocsin.stream.workers.ratifier import Answered
 from tocsin.stream.workers.record_headers import COLUMN_TYPE
 from tocsin.stream.workers.spool import SpoolPlan
+from tocsin.stream.workers.tombstones import match_tombstones
 
 
 class Position(NamedTuple):
@@ -54,14 +56,19 @@ def rematch(settings: Settings, snapshot: Snapshot, at: Position, id_: str | Non
     if not own:
         raise TocsinError(f"there is no record at {at}; check topics.events, and that retention has not deleted it")
     task = _task(settings, snapshot, at.topic, event_decoding(settings))
-    sample, _ = decode_records(settings, [records[own[0]]])
+    is_tombstone = settings.job.forwards and records[own[0]].value() is None
+    sample, _ = decode_records(settings, [records[own[0]]], is_tombstone)
     batch, report = _to_batch(records), VerificationReport(complete=True)
     for shard in _shards(snapshot, id_):
-        decoded = decode_block(task, shard, batch)
+        decoded = decode_block(task, shard, batch, is_tombstone)
         if own[0] not in decoded.rows:
             reason = decoded.letters[own[0]].message if own[0] in decoded.letters else "it is a tombstone"
             raise TocsinError(f"the job does not match the record at {at}: {reason}")
-        block = Answered(batch, decoded.rows, match_block(shard, decoded.block))
+        if is_tombstone:
+            found = BlockResult(shard, match_tombstones(shard.without_policies, decoded.block), None)
+        else:
+            found = match_block(shard, decoded.block)
+        block = Answered(batch, decoded.rows, found)
         try:
             result = block.event_result(task, decoded.rows.tolist().index(own[0]))
         except ValidationError as error:
@@ -71,7 +78,7 @@ def rematch(settings: Settings, snapshot: Snapshot, at: Position, id_: str | Non
         if id_ is not None and not addresses:
             require_subscription(snapshot, id_)
         for address in addresses:
-            _count(report, sample, address, result.compare(address))
+            _count(report, sample, address, result.compare(address), is_tombstone)
     return sample, report
 
 
@@ -101,14 +108,22 @@ def rematch_probe(
 
 def _task(settings: Settings, snapshot: Snapshot, topic: str, decoding: Decoding) -> MatchTask:
     unused, ranking = SpoolPlan("", 0), JobRanking.of(settings.job)
-    return MatchTask("", snapshot.version, topic, decoding, settings.job.top, "match", False, unused, ranking=ranking)
+    top, emit = settings.job.top, settings.job.emit
+    return MatchTask("", snapshot.version, topic, decoding, top, emit, False, unused, ranking=ranking)
 
 
-def _count(report: VerificationReport, sample: Sample, address: Address, difference: Difference | None) -> None:
+def _count(
+    report: VerificationReport,
+    sample: Sample,
+    address: Address,
+    difference: Difference | None,
+    is_tombstone: bool = False,
+) -> None:
     if not address.is_deleted:
         subscription = address.live.segment.rows.subscription(address.ordinal)
         report.subscriptions += 1
-        report.matches += match_subscription(subscription, sample.events[0]) is not None
+        if not is_tombstone or sees_tombstones(subscription):
+            report.matches += match_subscription(subscription, sample.events[0]) is not None
     if difference is not None:
         report.add(difference._replace(event=0))
 

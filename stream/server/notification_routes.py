@@ -67,10 +67,10 @@ def list_recent_notifications(
     backend: BackendParameter, chosen: Chosen, limit: Annotated[int, Query(ge=1, le=100)] = 20
 ) -> Response:
     """Return the latest notifications. A filter searches the last 2,000 offsets of each output partition."""
-    connection, topics = backend.client.connection, backend.settings.topics
-    names = topics.notification_topics if chosen.is_set else [topics.notifications]
+    connection = backend.client.connection
     offsets = FILTERED_OFFSETS if chosen.is_set else limit * OFFSETS_PER_NOTIFICATION
     with backend.reading():
+        names = backend.client.notification_topics(None, chosen.is_set)
         found = chain.from_iterable(
             _read_tail(connection, name, offsets) for name in filter(connection.has_topic, names)
         )

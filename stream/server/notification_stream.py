@@ -168,8 +168,9 @@ class Feed:
     def _forward(self, reader: TopicReader) -> None:
         default: list[Notification] = []
         routed: list[Notification] = []
+        (default_topic,) = self._client.notification_topics(None, all_outputs=False)
         for record in reader.read(POLL_SECONDS):
-            is_default = record.topic() == self._client.settings.topics.notifications
+            is_default = record.topic() == default_topic
             (default if is_default else routed).extend(decode_matches(read_as_json(record)) or ())
         for listener in self._listeners:
             listener.offer(default, routed)

@@ -6,6 +6,8 @@ import re
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.config.secrets import resolve_table
 from tocsin.stream.config.settings import Settings
@@ -86,7 +88,8 @@ def event_decoding(settings: Settings) -> Decoding:
     TocsinError
         The schema file is unreadable or invalid, or a registry secret cannot be resolved.
     """
-    return _decoding(settings, settings.events.format, settings.events.schema_file)
+    decoding = _decoding(settings, settings.events.format, settings.events.schema_file)
+    return msgspec.structs.replace(decoding, ignores_ranking=settings.ignores_ranking)
 
 
 def subscription_decoding(settings: Settings) -> Decoding:
@@ -100,7 +103,11 @@ def notification_encoding(settings: Settings) -> Encoding:
     topic, *outputs = settings.topics.notification_topics
     registry = subscription_decoding(settings).registry
     limit = max(MAX_RECORD_BYTES, int(client_config.producer(settings)["message.max.bytes"]))
-    return Encoding(settings.notifications.format, headers, f"{topic}-value", registry, topic, tuple(outputs), limit)
+    subject, lists_ids = (
+        f"{settings.topics.alert_notifications or topic}-value",
+        bool(settings.notifications.ids_header),
+    )
+    return Encoding(settings.notifications.format, headers, subject, registry, topic, tuple(outputs), limit, lists_ids)
 
 
 def _decoding(settings: Settings, format_: Format, schema_file: str | None) -> Decoding:

@@ -41,6 +41,8 @@ class Encoding(msgspec.Struct, frozen=True):
     max_bytes
         A record that lists matches stops listing them once it is larger than this. It must be at least the producer's
         ``message.max.bytes``, so that such a record becomes a dead letter.
+    lists_ids
+        Whether a forwarded record gets a header with the ids that matched.
     """
 
     format: Literal["json", "avro", "avro_registry"] = "json"
@@ -50,6 +52,7 @@ class Encoding(msgspec.Struct, frozen=True):
     topic: str = ""
     outputs: tuple[str, ...] = ()
     max_bytes: int = MAX_RECORD_BYTES
+    lists_ids: bool = False
 
 
 class NotificationEncoder(NamedTuple):
@@ -78,7 +81,8 @@ def notification_encoder(encoding: Encoding, emit: Emit) -> NotificationEncoder:
 def schema_prefix(encoding: Encoding, emit: Emit, topic: str = "") -> bytes:
     """Return the registry prefix of a topic's notifications, registering their schema if necessary.
 
-    A topic that is no longer permitted gets the default topic's prefix, as its notifications become dead letters.
+    A topic that is not listed gets the default topic's prefix. Either its notifications become dead letters, or only a
+    prefix admits it, and then a subject that rejects the schema must not stop the job.
 
     Raises
     ------

@@ -15,7 +15,7 @@ import msgspec
 import numpy as np
 import pyarrow as pa
 
-from tocsin.index.columns.byte_rows import Int64s
+from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.decoding.block_builder import BlockBuilder
 from tocsin.index.decoding.projection import Projection
 from tocsin.index.decoding.scanners import JSON_SCANNER, Scanner, avro_scanner
@@ -79,8 +79,10 @@ class EventBatch(NamedTuple):
         return EventBatch(self.rows[first:last], valid, block, events, letters, self.copied[first:last])
 
 
-def decode_batch(task: MatchTask, batch: pa.RecordBatch, projection: Projection, metadata: bool = False) -> EventBatch:
-    """Decode a batch. Tombstones are skipped.
+def decode_batch(
+    task: MatchTask, batch: pa.RecordBatch, projection: Projection, metadata: bool = False, tombstones: bool = False
+) -> EventBatch:
+    """Decode a batch.
 
     Parameters
     ----------
@@ -90,14 +92,16 @@ def decode_batch(task: MatchTask, batch: pa.RecordBatch, projection: Projection,
         The attributes that the block must have.
     metadata
         Whether the block's events have the attributes ``$topic``, ``$key`` and ``$headers.<name>``.
+    tombstones
+        Whether to decode only the tombstones, which needs the format ``bytes``. Otherwise they are skipped.
 
     Raises
     ------
     RegistryUnavailable
         The schema registry did not respond, and the policy is to wait.
     """
-    records = _Records(task, batch)
-    builder = BlockBuilder(records.values, projection, task.decoding.limits, is_metadata if metadata else None)
+    records, is_hidden = _Records(task, batch, tombstones), is_metadata if metadata else None
+    builder = BlockBuilder(records.values, projection, task.decoding.limits, is_hidden, task.decoding.ignores_ranking)
     for scanner, rows, prefix_bytes in records.scans(projection.reads_types):
         builder.scan(scanner, rows, prefix_bytes)
     is_valid = builder.is_scanned.copy()
@@ -134,7 +138,7 @@ def decode_batch(task: MatchTask, batch: pa.RecordBatch, projection: Projection,
 class _Records:
     """The columns of a batch, and the decoders for its rows."""
 
-    def __init__(self, task: MatchTask, batch: pa.RecordBatch) -> None:
+    def __init__(self, task: MatchTask, batch: pa.RecordBatch, tombstones: bool) -> None:
         self._task, self._batch = task, batch
         self._decoding = task.decoding.of_topic(task.topic)
         self._decode = event_decoder(self._decoding)
@@ -145,14 +149,15 @@ class _Records:
         )
         self.millis = batch.column("millis").to_numpy()
         column = batch.column("value")
-        self.values = from_arrow(column)
-        self._has_value = column.is_valid().to_numpy(zero_copy_only=False)
+        # An undecoded body is scanned as an empty object, so that its metadata takes the same route as any other.
+        self.values = ByteRows.of([b"{}"] * len(column)) if task.decoding.format == "bytes" else from_arrow(column)
+        self._is_wanted = (column.is_null() if tombstones else column.is_valid()).to_numpy(zero_copy_only=False)
 
     def scans(self, adds_types: bool) -> Iterator[tuple[Scanner, Int64s, int]]:
         """Yield each scanner that applies, its rows, and the length of their prefix."""
         decoding = self._decoding
-        rows = np.flatnonzero(self._has_value & (self.millis >= GREGORIAN_MILLIS) & (self.millis <= LAST_MILLIS))
-        if decoding.format == "json":
+        rows = np.flatnonzero(self._is_wanted & (self.millis >= GREGORIAN_MILLIS) & (self.millis <= LAST_MILLIS))
+        if decoding.format in ("json", "bytes"):
             yield JSON_SCANNER, rows, 0
         elif decoding.format != "protobuf_registry":
             for schema_id, own, prefix_bytes in (
@@ -187,12 +192,12 @@ class _Records:
     def decode(self, row: int) -> Event:
         """Decode one record with the reference decoder."""
         header = (self._schema_headers[row],) if row in self._schema_headers else ()
-        return self._decode(self._value(row), _event_time(int(self.millis[row])), *header)
+        return self._decode(self.values[row], _event_time(int(self.millis[row])), *header)
 
     def decode_all(self, rows: Int64s) -> Iterator[tuple[int, Event | DeadLetter]]:
         """Yield the event or the dead letter of each of the rows that is not a tombstone."""
         for row in rows.tolist():
-            if not self._has_value[row] and not is_opaque_cloud_event(self.headers[row], "event.empty"):
+            if not self._is_wanted[row] and not self._is_event_without_data(row):
                 continue
             result: Event | DeadLetter
             try:
@@ -219,14 +224,15 @@ class _Records:
         """Return the headers that a record's notifications copy, in MessagePack."""
         return msgspec.Raw(msgspec.msgpack.encode(copied_headers(self.headers[row], self._task.encoding.headers)))
 
-    def _value(self, row: int) -> bytes:
-        return self.values[row] if self._has_value[row] else b""
+    def _is_event_without_data(self, row: int) -> bool:
+        """When forwarding, a CloudEvent without data is a tombstone too, because that is its effect on the copy."""
+        return self._task.emit != "forward" and is_opaque_cloud_event(self.headers[row], "event.empty")
 
     def _dead_letter(self, row: int, error: ValidationError) -> DeadLetter:
-        key, partition, offset = (self._batch.column(name)[row].as_py() for name in ("key", "partition", "offset"))
+        key, value, partition, offset = (self._batch.column(name)[row].as_py() for name in _COLUMNS[:4])
         origin = self._task.topic, partition, offset, self.headers[row], int(self.millis[row])
         error = with_apicurio_remedy(error, self.headers[row])
-        return DeadLetter(key, self._value(row), error.code, str(error), *origin)
+        return DeadLetter(key, value, error.code, str(error), *origin)
 
 
 def _event_time(millis: int) -> int | None:

@@ -6,8 +6,11 @@ from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
 import msgspec
+import numpy as np
+import numpy.typing as npt
 import pyarrow as pa
 
+from tocsin.index.columns.byte_rows import Int64s
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.schemas.records import DeadLetter, Event, Ranking
@@ -49,6 +52,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     Events below the ``committed`` offsets were delivered by an earlier run and are skipped. ``ratify`` adds counts and
     findings from a random sample, and changes no record. Unless ``boundary_events`` is 0, a commit boundary follows
     at most that many events. For an index in an object store, ``manifest`` is the content of the version's manifest.
+    With ``keeps_unmatched``, the output has the events that matched nothing.
     """
 
     index: str
@@ -56,7 +60,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     topic: str
     decoding: Decoding
     top: int
-    emit: Literal["match", "event"]
+    emit: Literal["match", "event", "forward"]
     include_event: bool | Literal["record"]
     spool: spool.SpoolPlan
     engine: str = "block"
@@ -70,22 +74,31 @@ class MatchTask(msgspec.Struct, frozen=True):
     ranking: JobRanking = JobRanking()
     boundary_events: int = 0
     manifest: bytes = b""
+    keeps_unmatched: bool = False
+
+    @property
+    def counts_unmatched(self) -> bool:
+        """Whether the task looks for the events that matched nothing. With shards, that costs a row for each."""
+        return self.keeps_unmatched or self.emit == "forward"
 
     @property
     def encoder(self) -> NotificationEncoder:
         """The per-record encoder of notifications; raises like `notification_encoder`."""
-        return notification_encoder(self.encoding, self.emit)
+        return notification_encoder(self.encoding, "event" if self.emit == "event" else "match")
 
 
 Record = tuple[bytes | None, bytes, int, int, int]
 """An event's Kafka record: key, value, partition, offset and timestamp in milliseconds."""
+
+_NO_ROWS = np.zeros(0, np.int64)
 
 
 class MatchedBlock(NamedTuple):
     """A block of events with its matches. ``found`` refers to events by their index in ``records`` and ``events``.
 
     ``copied`` has each event's headers for its notifications, in MessagePack. It is empty if the job copies none.
-    ``batch`` has the same records as ``records``, in the columns ``key, value, partition, offset, millis``.
+    ``batch`` has the same records as ``records``, in the columns ``key, value, partition, offset, millis``. ``source``
+    has the task's input that the block came from, and ``rows`` each event's row in it.
     """
 
     snapshot: Snapshot
@@ -96,3 +109,10 @@ class MatchedBlock(NamedTuple):
     letters: list[DeadLetter]
     copied: Sequence[msgspec.Raw] = ()
     batch: pa.RecordBatch | None = None
+    source: pa.RecordBatch | None = None
+    rows: Int64s = _NO_ROWS
+
+    def originals(self, events: npt.NDArray[np.integer]) -> pa.RecordBatch:
+        """Return the input records of some events, which are distinct and ascend."""
+        assert self.source is not None
+        return self.source if len(events) == self.source.num_rows else self.source.take(self.rows[events])

@@ -19,12 +19,13 @@ import pyarrow as pa
 
 from tocsin._compat.retirement import keep_names
 from tocsin.index.alerts.matching import match_policies
+from tocsin.index.columns.byte_rows import Int64s
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.decoding.projection import projection_of
 from tocsin.index.engines import engine_named
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.observer import StatisticsObserver
-from tocsin.index.search.reader import IndexReader, Snapshot
+from tocsin.index.search.reader import IndexReader, MergedMatches, Snapshot
 from tocsin.index.segments.handover import receiving
 from tocsin.index.segments.record_metadata import needs_metadata
 from tocsin.index.segments.shards import Shard
@@ -39,8 +40,10 @@ from tocsin.stream.workers.entries import LAST_MILLIS
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, decode_batch
 from tocsin.stream.workers.match_task import MatchedBlock, MatchTask, Record
 from tocsin.stream.workers.notifications import ROW_BYTES, encode_notifications
+from tocsin.stream.workers.original_records import unmatched_rows
 from tocsin.stream.workers.prober import prober
 from tocsin.stream.workers.ratifier import Answered, ratifier
+from tocsin.stream.workers.tombstones import match_tombstones, without_bodies
 
 __all__ = ["GREGORIAN_MILLIS", "ROW_BYTES", "MatchTask", "MatchedBlock", "Record"]
 
@@ -137,6 +140,18 @@ class MatchRun:
         self.counts.matches += len(matched.found.event)
         self.counts.dead_letters += len(matched.letters)
 
+    def answer_all(self, events: MatchedBlock, tombstones: MatchedBlock | None) -> Iterator[pa.RecordBatch]:
+        """Like `answer`, for the events and the tombstones of the same records. They must keep their order."""
+        return self.answer(events if tombstones is None else _interleave(events, tombstones))
+
+    def leave_unmatched(self, records: pa.RecordBatch, left: Int64s, alerted: Int64s) -> Iterator[pa.RecordBatch]:
+        """Count and yield the records at the rows ``left``. Those at ``alerted`` have matched a policy."""
+        self.counts.unmatched += len(left)
+        if len(left) and self.task.keeps_unmatched:
+            batch = unmatched_rows(self.task.topic, records.take(left))
+            self.unmarked_bytes += batch.nbytes
+            yield batch
+
     def report(self, finished: Finished) -> pa.RecordBatch:
         """Return the row of a message for the alert log."""
         return rows.record_batch(
@@ -181,10 +196,12 @@ def _by_partition(batch: pa.RecordBatch) -> list[pa.RecordBatch]:
     return [batch.slice(start, stop - start) for start, stop in pairwise(bounds)]
 
 
-def decode_block(task: MatchTask, snapshot: Snapshot, records: pa.RecordBatch) -> EventBatch:
-    """Decode the attributes that a snapshot's subscriptions use; raises like `decode_batch`."""
+def decode_block(task: MatchTask, snapshot: Snapshot, records: pa.RecordBatch, tombstones: bool = False) -> EventBatch:
+    """Decode the events or the tombstones, with the attributes that a snapshot uses; raises like `decode_batch`."""
     metadata = any(needs_metadata(live.segment.file.notes) for live in snapshot.segments)
-    return decode_batch(task, records, projection_of(snapshot), metadata)
+    return decode_batch(
+        without_bodies(task) if tombstones else task, records, projection_of(snapshot), metadata, tombstones
+    )
 
 
 def match_block(snapshot: Snapshot, block: EventBlock, most: int | None = None) -> BlockResult:
@@ -214,12 +231,14 @@ def _match_slices(run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch) -> I
         records = batch.slice(start, EVENTS_PER_BLOCK)
         started = perf_counter_ns()
         decoded = decode_block(run.task, snapshot, records)
+        has_tombstones = run.task.emit == "forward" and records.column("value").null_count > 0
+        tombstones = decode_block(run.task, snapshot, records, tombstones=True) if has_tombstones else None
         run.counts.decode_ns += perf_counter_ns() - started
-        yield from _match_parts(run, snapshot, records, decoded)
+        yield from _match_parts(run, snapshot, records, decoded, tombstones)
 
 
 def _match_parts(
-    run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch, decoded: EventBatch
+    run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch, decoded: EventBatch, tombstones: EventBatch | None
 ) -> Iterator[pa.RecordBatch]:
     """Match a decoded block in parts, halving their size for the rest of the task if there are too many matches."""
     start, counts, plain, alerting = 0, run.counts, snapshot.without_policies, snapshot.with_policies
@@ -228,9 +247,14 @@ def _match_parts(
         if alerting is not None:
             stop = start + records_that_fit(batch.slice(start, stop - start))
         started = perf_counter_ns()
-        part = decoded.part(start, stop)
+        part, records, deletions = decoded.part(start, stop), batch.slice(start, stop - start), None
         try:
             result = match_block(snapshot, part.block, run.task.matches_at_once)
+            if tombstones is not None:
+                own = tombstones.part(start, stop)
+                deletions = _matched(
+                    plain, match_tombstones(plain, own.block, run.task.matches_at_once), own, records, start
+                )
         except TooManyMatches:
             run.events_at_once = (stop - start) // 2
             counts.match_ns += perf_counter_ns() - started
@@ -238,10 +262,10 @@ def _match_parts(
         if snapshot.segments:
             observer(run.task.index, run.shard).see(part.block)
         matched = perf_counter_ns()
-        found, letters = result.found, list(part.letters.values())
-        block = MatchedBlock(plain, found, part.block, part.records, part.events, letters, part.copied, part.valid)
-        yield from run.answer(block)
-        records = batch.slice(start, stop - start)
+        block = _matched(plain, result.found, part, records, start)
+        yield from run.answer_all(block, deletions)
+        if run.task.counts_unmatched:
+            yield from _leave_unmatched(run, block, deletions, result)
         if alerting is not None and result.for_policies is not None:
             run.message = run.message or MessageWriter(run.task, alerting, run.shard)
             run.message.add(records, part.rows - start, block, result.for_policies)
@@ -249,9 +273,47 @@ def _match_parts(
         counts.match_ns += matched - started
         counts.encode_ns += perf_counter_ns() - matched
         if run.task.ratify:
-            _ratify(run, Answered(records, part.rows - start, result), part.block)
+            if deletions is not None and ratifier().random.randrange(stop - start) < len(deletions.rows):
+                answered = Answered(records, deletions.rows, BlockResult(snapshot, deletions.found, None))
+            else:
+                answered = Answered(records, block.rows, result)
+            _ratify(run, answered, part.block)
         yield from run.marks(records)
         start = stop
+
+
+def _matched(
+    snapshot: Snapshot, found: MergedMatches, part: EventBatch, records: pa.RecordBatch, start: int
+) -> MatchedBlock:
+    """Join the matches of a part of a decoded block with its ``records``, which begin at the row ``start``."""
+    letters, own = list(part.letters.values()), (part.copied, part.valid, records, part.rows - start)
+    return MatchedBlock(snapshot, found, part.block, part.records, part.events, letters, *own)
+
+
+def _interleave(events: MatchedBlock, tombstones: MatchedBlock) -> MatchedBlock:
+    """Return both kinds of matches in the order of their records. The result serves only for forwarding them."""
+    assert events.source is not None
+    parts = [one.found._replace(event=one.rows[one.found.event].astype(np.int32)) for one in (events, tombstones)]
+    found = MergedMatches(*map(np.concatenate, zip(*parts, strict=True)))
+    return events._replace(
+        found=found.take(np.argsort(found.event, kind="stable")),
+        letters=sorted([*events.letters, *tombstones.letters], key=lambda letter: letter.offset),
+        rows=np.arange(events.source.num_rows),
+    )
+
+
+def _leave_unmatched(
+    run: MatchRun, events: MatchedBlock, tombstones: MatchedBlock | None, result: BlockResult
+) -> Iterator[pa.RecordBatch]:
+    """Find the valid records that matched nothing, as `tocsin.index.reference.routing.Router` defines them."""
+    assert events.source is not None
+    is_left, is_alerted = np.zeros((2, events.source.num_rows), np.bool_)
+    for block in (events,) if tombstones is None else (events, tombstones):
+        is_left[block.rows] = True
+        is_left[block.rows[block.found.event]] = False
+    if result.for_policies is not None and run.task.emit != "forward":
+        is_alerted[events.rows[result.for_policies.found.event]] = True
+    return run.leave_unmatched(events.source, np.flatnonzero(is_left & ~is_alerted), np.flatnonzero(is_alerted))
 
 
 keep_names(__name__, "EncodedEvent", "event_parts")

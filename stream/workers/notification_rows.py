@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Protocol
+from typing import Literal, Protocol
 
 import msgspec
 import numpy as np
@@ -16,6 +16,7 @@ from tocsin.stream.common.arrow_columns import Int32s, distinct_rows, from_arrow
 from tocsin.stream.encoding.columns import MatchColumns
 from tocsin.stream.workers import rows
 from tocsin.stream.workers.encoding import Encoding, column_format, schema_prefix
+from tocsin.stream.workers.original_records import forwarded_rows
 from tocsin.stream.workers.pieces import pieces
 from tocsin.stream.workers.rows import Kind
 
@@ -31,15 +32,15 @@ class Output(Protocol):
         """Their encoding."""
 
     @property
-    def emit(self) -> Emit:
-        """Whether a record has one match or all of an event."""
+    def emit(self) -> Emit | Literal["forward"]:
+        """Whether a record has one match or all of an event, or is the event's own."""
 
 
 def notification_rows(task: Output, matches: MatchColumns) -> Iterator[pa.RecordBatch]:
     """Yield the notifications of one or more matches. If the job emits per event, no event may be incomplete.
 
     A record per match is keyed by the subscription id. A record per event has the event's key, and an event has one
-    such record for each topic that its matches go to.
+    such record for each topic that its matches go to. The same holds for a forwarded record.
 
     Raises
     ------
@@ -47,6 +48,9 @@ def notification_rows(task: Output, matches: MatchColumns) -> Iterator[pa.Record
         As for `schema_prefix`.
     """
     topics, topic = _topics(task, matches)
+    if task.emit == "forward":
+        yield from forwarded_rows(matches, topics, topic, task.encoding.lists_ids)
+        return
     form, count = column_format(task.encoding), len(matches.event)
     if task.emit == "match":
         bounds = np.arange(count + 1)
@@ -110,6 +114,7 @@ def _leading(
     """Return the kind of the rows, and what precedes each record's value: its topic, headers and registry prefix."""
     prefixes: list[Column] = []
     if task.encoding.format == "avro_registry":
+        assert task.emit != "forward"
         table = ByteRows.of([schema_prefix(task.encoding, task.emit, name) for name in topics])
         prefixes, sizes = [Lookup(table, topic)], sizes + table.lengths(topic)
     copied: Column = _EMPTY_LIST if headers is None else Lookup(headers, event)

@@ -19,6 +19,7 @@ from tocsin.stream.encoding.columns import EventColumns, MatchColumns
 from tocsin.stream.workers.encoding import column_format
 from tocsin.stream.workers.match_task import MatchedBlock, MatchTask
 from tocsin.stream.workers.notification_rows import notification_rows
+from tocsin.stream.workers.original_records import encode_originals
 
 ROW_BYTES = 64
 """Estimated size of a match in a notification, excluding its id, labels and event data."""
@@ -50,7 +51,10 @@ def matching_events(found: MergedMatches) -> tuple[Int32s, Int32s]:
 
 
 def event_columns(task: MatchTask, matched: MatchedBlock, events: Int32s) -> tuple[pa.RecordBatch, EventColumns]:
-    """Return the records of the given events, without their values, and encode their parts of notifications."""
+    """Return the records of the given events, and encode their parts of notifications or of forwarded records."""
+    if task.emit == "forward":
+        records = matched.originals(events)
+        return records, EventColumns(records["key"], ByteRows.of(encode_originals(task.topic, records)), None, None)
     batch = matched.batch
     if batch is None:
         batch = pa.record_batch(list(zip(*matched.records, strict=True)), schema=RECORD_SCHEMA)

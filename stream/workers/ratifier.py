@@ -23,6 +23,7 @@ from tocsin.stream.workers.match_task import MatchTask
 from tocsin.stream.workers.record_headers import BatchHeaders
 from tocsin.stream.workers.reference_decoding import decode_record
 from tocsin.stream.workers.rows import Counts, Finding
+from tocsin.stream.workers.tombstones import without_bodies
 
 CPU_SHARE = 0.005
 """Of a worker's CPU time. Probes take 1 %. The rest of the promised 2 % covers overruns and evicted caches."""
@@ -49,9 +50,11 @@ class Answered(NamedTuple):
         """Decode an event again and return its result; raises like `decode_record`."""
         record = self.records.slice(int(self.rows[row]), 1)
         key, value, millis = (record.column(name)[0].as_py() for name in ("key", "value", "millis"))
-        event, _ = decode_record(task.decoding, task.topic, key, value, BatchHeaders(record)[0], millis)
+        is_tombstone = value is None and task.emit == "forward"
+        decoding, value = (without_bodies(task).decoding, b"") if is_tombstone else (task.decoding, value)
+        event, _ = decode_record(decoding, task.topic, key, value, BatchHeaders(record)[0], millis)
         defaults = task.ranking.at(task.topic, record["partition"][0].as_py(), record["offset"][0].as_py())
-        return EventResult(self.result, row, event, task.top, defaults)
+        return EventResult(self.result, row, event, task.top, defaults, is_tombstone)
 
 
 class Ratifier:

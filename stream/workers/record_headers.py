@@ -18,6 +18,7 @@ from tocsin.schemas.codecs.scalars import bytes_value
 from tocsin.schemas.functions.structure import METADATA
 from tocsin.schemas.records import Event
 from tocsin.schemas.values import Value
+from tocsin.stream.common.arrow_columns import to_list
 
 Headers = tuple[tuple[str, bytes | None], ...]
 Metadata = dict[str, tuple[Value, ...]]
@@ -57,6 +58,15 @@ class BatchHeaders:
     def __getitem__(self, row: int) -> Headers:
         pairs, starts = self._pairs
         return pairs[starts[row] : starts[row + 1]]
+
+    def lists(self) -> Sequence[Sequence[tuple[str, bytes | None]] | None]:
+        """Return the headers of all records. None stands for no headers."""
+        if self._given.null_count == len(self._given):
+            return [None] * len(self._given)
+        if self._given.type not in (pa.string(), pa.large_string()):
+            return [self[row] for row in range(len(self._given))]
+        decode = _json_decoder.decode
+        return [text and [(header.key, header.value) for header in decode(text)] for text in to_list(self._given)]
 
     def values_of(self, name: str) -> dict[int, bytes | None]:
         """Return the last value of a header by row, for the rows that have it."""

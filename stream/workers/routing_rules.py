@@ -6,10 +6,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.reference.routing import body_names, is_in_body
-from tocsin.index.segments.key_shapes import KeyShapes
-from tocsin.schemas.alerts import encode_policy
 from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
@@ -74,8 +71,8 @@ def _read_in_body(subscription: Subscription) -> Iterator[tuple[str, str]]:
     yield from (("$.filter", name) for name in body_names(subscription.expression))
     if subscription.scope is not None:
         yield from (("$.scope", name) for name in body_names(subscription.scope))
-    if subscription.alert is not None:
-        shapes = KeyShapes.of(ByteRows.of([encode_policy(subscription.alert)]))
-        yield from (("$.alert", name) for name in sorted(filter(is_in_body, shapes.attributes)))
+    if (policy := subscription.alert) is not None:
+        names = *policy.per, policy.distinct, policy.changed, policy.sum
+        yield from (("$.alert", name) for name in names if name and is_in_body(name))
     if (until := until_subscription(subscription)) is not None:
         yield from (("$.alert.until", name) for name in body_names(until.expression))

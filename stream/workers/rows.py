@@ -61,6 +61,10 @@ class Kind(IntEnum):
     """key and value of a message of `tocsin.stream.encoding.alert_log`. From a shard, score: its last offset."""
     FINDING = 23
     """value: a `Finding` in MessagePack."""
+    FORWARDED = 24
+    """key: an event's; value: a topic and the rest of the record; see `tocsin.stream.workers.original_records`."""
+    UNMATCHED = 25
+    """key: an event's; value: the rest of its record. From a shard, the value is empty if it is only counted."""
     WARNING = 29
     """value: a text for the driver to log."""
     OVERFLOW = 97
@@ -73,6 +77,8 @@ class Kind(IntEnum):
     """From a shard. key: an event's key; value: its `EventHead` in MessagePack. Every shard with a match writes one."""
     CANDIDATE = 101
     """From a shard. score, key, value, topic: a match's fixed-point score, id, labels and topic."""
+    POLICY_MATCH = 102
+    """From a shard. The event has matched a subscription with a policy, and so is not unmatched."""
 
 
 globals().update(Kind.__members__)  # earlier releases had these names in the module
@@ -99,6 +105,7 @@ class Counts(msgspec.Struct):
     ratification_errors: int = 0
     ratification_ns: int = 0
     ratification_probes: int = 0
+    unmatched: int = 0
 
     def add(self, other: Counts) -> None:
         """Add another task's counts to these."""

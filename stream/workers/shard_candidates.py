@@ -29,6 +29,7 @@ from tocsin.stream.workers import rows
 from tocsin.stream.workers.alert_messages import Finished
 from tocsin.stream.workers.matcher import MatchedBlock, MatchRun, MatchTask, run_batches
 from tocsin.stream.workers.notifications import event_columns, matching_events
+from tocsin.stream.workers.original_records import unmatched_rows
 from tocsin.stream.workers.pieces import pieces
 from tocsin.stream.workers.rows import Kind
 
@@ -108,6 +109,25 @@ class ShardRun(MatchRun):
             yield from _matches(self.task, matched)
         if matched.letters:
             yield _dead_letters(matched.letters)
+
+    def answer_all(self, events: MatchedBlock, tombstones: MatchedBlock | None) -> Iterator[pa.RecordBatch]:
+        """Yield the rows of both. The sort restores their order."""
+        yield from self.answer(events)
+        if tombstones is not None:
+            yield from self.answer(tombstones)
+
+    def leave_unmatched(self, records: pa.RecordBatch, left: Int64s, alerted: Int64s) -> Iterator[pa.RecordBatch]:
+        """Let shard 0 nominate its unmatched records. The merge stage drops those that another shard has matched."""
+        assert self.shard is not None
+        chosen = records.take(alerted if self.shard.number else left)
+        if not chosen.num_rows:
+            return
+        if self.shard.number == 0 and self.task.keeps_unmatched:
+            batch = unmatched_rows(self.task.topic, chosen)
+        else:
+            kind = Kind.POLICY_MATCH if self.shard.number else Kind.UNMATCHED
+            batch = rows.record_batch(kind, [None] * chosen.num_rows, [b""] * chosen.num_rows)
+        yield _to_shuffle_rows(batch, chosen.column("partition").to_numpy(), chosen.column("offset").to_numpy())
 
     def report(self, finished: Finished) -> pa.RecordBatch:
         """Return the message at its first offset, so that the merge stage sets no commit boundary inside it."""

@@ -88,6 +88,8 @@ class ShardMerger:
         self._letters: list[pa.RecordBatch] = []
         self._messages: list[_Message] = []  # for the alert log; they cover the current event
         self._rejected_offsets: list[int] = []  # within these messages
+        self._nominated: pa.RecordBatch | None = None  # the current event, while no shard has matched it
+        self._unmatched: list[tuple[bytes | None, bytes]] = []
 
     def answers(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         """Yield the rows of all events."""
@@ -119,7 +121,12 @@ class ShardMerger:
             return
         elif kind == Kind.CANDIDATE:
             self._add_matches(run)
+        elif kind == Kind.UNMATCHED:
+            self._nominated = run
+        elif kind == Kind.POLICY_MATCH:
+            self._nominated = None
         elif kind == Kind.HEAD:  # all shards' heads of an event are the same
+            self._nominated = None
             self._key, self._head = run["key"][0].as_py(), _head_decoder.decode(run["value"][0].as_py())
         elif kind == Kind.DEAD_LETTER:
             self._rejected = True
@@ -142,7 +149,8 @@ class ShardMerger:
             self._runs.append(_Run(self._key, head, self._matches + 1, run.slice(0, count)))
             self._matches += count
             self.counts.matches += count
-            self._unmarked_bytes += len(head.body or b"") * (count if self._task.emit == "match" else 1)
+            copied = head.ref if self._task.emit == "forward" else head.body or b""
+            self._unmarked_bytes += len(copied) * (1 if self._task.emit == "event" else count)
 
     def _admit(self, labels: bytes, ranking: Ranking) -> bool:
         """Count a match in its group, and return whether it is within the group's limit."""
@@ -159,6 +167,8 @@ class ShardMerger:
         if self._place is None or self._place[1] == LAST:
             return
         place, reached = self._place
+        if self._nominated is not None:
+            self._leave_unmatched(self._nominated)
         if self._messages:
             self._rejected_offsets += [reached] * self._rejected
             for last, key, value in (message for message in self._messages if message.last < following):
@@ -180,13 +190,23 @@ class ShardMerger:
             yield rows.boundary_row({place: reached + 1})
         self._head, self._rejected, self._matches, self._groups = None, False, 0, {}
 
+    def _leave_unmatched(self, row: pa.RecordBatch) -> None:
+        self._nominated = None
+        self.counts.unmatched += 1
+        if self._task.keeps_unmatched:
+            key, value = row["key"][0].as_py(), row["value"][0].as_py()
+            self._unmatched.append((key, value))
+            self._unmarked_bytes += len(value)
+
     def _flush(self) -> Iterator[pa.RecordBatch]:
         if self._runs:
             matches = _match_columns(self._runs)
             self.tally.add(matches.fields.ids, np.bincount(matches.subscription))
             yield from notification_rows(self._task, matches)
         yield from self._letters
-        self._runs, self._letters = [], []
+        if self._unmatched:
+            yield rows.record_batch(Kind.UNMATCHED, *map(list, zip(*self._unmatched, strict=True)))
+        self._runs, self._letters, self._unmatched = [], [], []
 
 
 class _Run(NamedTuple):

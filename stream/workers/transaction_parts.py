@@ -27,7 +27,7 @@ RECORD_KINDS = frozenset(
     int(kind)
     for kind in (
         *(Kind.NOTIFICATION, Kind.NOTIFICATION_WITH_HEADERS, Kind.NOTIFICATION_WITH_TOPIC),
-        *(Kind.DEAD_LETTER, Kind.STATE, Kind.ALERT_LOG),
+        *(Kind.DEAD_LETTER, Kind.STATE, Kind.ALERT_LOG, Kind.FORWARDED, Kind.UNMATCHED),
     )
 )
 """The kinds of rows that become Kafka records."""

@@ -16,7 +16,7 @@ COUNT = """
 from tocsin.stream.demo.workload import build_workload
 from tocsin.stream.warm_up import warm_up
 from tests.stream.test_warm_up import compiled, match_flights, match_in_process
-from tests.stream.test_warm_up import match_sorted, match_texts, match_workloads
+from tests.stream.test_warm_up import match_forwarded, match_sorted, match_texts, match_workloads
 
 warm_up()
 before = compiled()
@@ -24,6 +24,7 @@ assert len(before) > 30
 match_flights(build_workload(1200, 500, 1, lambda: None))
 match_sorted()
 match_texts()
+match_forwarded()
 match_workloads()
 match_in_process()
 print(sorted(compiled() - before))
@@ -59,6 +60,21 @@ def match_flights(workload: object) -> None:
         version = IndexWriter(index).publish([segment], [], {0: 1})
         for size, top in product((1, 100, 1200), (0, 5)):
             assert match(index, version, workload.bodies[:size], top)
+
+
+def match_forwarded() -> None:
+    """Forward events and tombstones, with and without limits on their matches."""
+    import tempfile
+    from pathlib import Path
+
+    from tests.stream.workers import test_forwarding as forwarding
+
+    with tempfile.TemporaryDirectory() as folder:
+        for shards in (1, 2):
+            index = forwarding.publish(Path(folder) / str(shards), forwarding.BODIES, shards)
+            for overrides in forwarding.VARIANTS[shards - 1 : 5 : 2]:
+                task = forwarding.task_for(forwarding.settings_with(*overrides), index, shards)
+                assert forwarding.run(task, forwarding.to_batch(forwarding.RECORDS[:120]))
 
 
 def match_sorted() -> None:

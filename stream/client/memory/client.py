@@ -9,6 +9,7 @@ from tocsin.stream.client.async_client import AsyncClient
 from tocsin.stream.client.client import Client
 from tocsin.stream.client.configuration import ConfigFile, Overrides, load_client_settings
 from tocsin.stream.client.memory.gateway import MemoryGateway
+from tocsin.stream.client.memory.job import Record
 
 
 class MemoryClient(Client):
@@ -45,6 +46,13 @@ class MemoryClient(Client):
     def advance(self, time: timedelta | datetime) -> None:
         """Move the clock forward by a duration or to a time, and send the silences that are due by then."""
         self._gateway.advance(time)
+
+    def records(self, topic: str) -> list[Record]:
+        """Return the records that were forwarded to a topic, or that are in ``topics.unmatched``, oldest first.
+
+        Each has a ``key``, a ``value``, ``headers`` and a ``timestamp`` in milliseconds.
+        """
+        return self._gateway.records(topic)
 
 
 class AsyncMemoryClient(AsyncClient):

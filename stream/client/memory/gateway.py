@@ -22,7 +22,7 @@ from tocsin.stream.client.connection import Connection
 from tocsin.stream.client.dead_letters import Selection
 from tocsin.stream.client.events import EventRecord, at_position, to_millis
 from tocsin.stream.client.gateway import Gateway
-from tocsin.stream.client.memory.job import MemoryJob
+from tocsin.stream.client.memory.job import MemoryJob, Record
 from tocsin.stream.client.memory.outputs import Outputs
 from tocsin.stream.client.notification_filter import NotificationFilter
 from tocsin.stream.client.pausing import not_found_error
@@ -144,9 +144,26 @@ class MemoryGateway(Gateway):
     def notifications(
         self, topics: Sequence[str], chosen: NotificationFilter, options: StreamOptions
     ) -> Stream[Notification]:
-        if topics[0] not in self._settings.topics.notification_topics:
+        if topics[0] not in self._settings.permitted_topics:
             raise TocsinError(f"the topic {topics[0]} does not exist; check its name, or add it to topics.outputs")
         return self._outputs.open(topics, chosen, options)
+
+    def existing_topics(self) -> Iterable[str]:
+        with self._lock:
+            named = {one.topic for one in self._job.subscriptions.values() if one.topic}
+            return named | {topic for topic, _ in self._outputs.records}
+
+    def records(self, topic: str) -> list[Record]:
+        """Return the original records that the job has written to a topic."""
+        settings = self._settings
+        is_copy = settings.job.forwards and topic in settings.permitted_topics
+        if topic != settings.topics.unmatched and (not is_copy or topic == settings.topics.alert_notifications):
+            raise TocsinError(
+                f"the topic {topic} gets no original records; only topics.unmatched does, and the output topics with "
+                f'job.emit = "forward"'
+            )
+        with self._lock:
+            return list(self._job.records.get(topic, ()))
 
     def dead_letters(self, selection: Selection, last: int | None) -> list[DeadLetter]:
         with self._lock:
@@ -157,7 +174,7 @@ class MemoryGateway(Gateway):
         with self._lock:
             for letter in sorted(letters, key=lambda letter: letter.topic != topics.subscriptions):
                 if letter.topic in topics.event_topics:
-                    self.publish(EventRecord(letter.key, letter.value or b"", letter.headers, letter.event_timestamp))
+                    self.publish(EventRecord(letter.key, letter.value, letter.headers, letter.event_timestamp))
                     result.sent.append(letter)
                 elif letter.key is not None and self._latest.get(letter.key) == letter.origin:
                     self.write(letter.key, letter.value, None)

@@ -1,10 +1,11 @@
-"""Turns event records into the notifications that a job would send, with a `Matcher`."""
+"""Turns event records into the notifications and forwarded records that a job would send, with a `Matcher`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from itertools import count
+from typing import NamedTuple
 
 import msgspec
 
@@ -12,19 +13,22 @@ from tocsin.index.api.conversion import to_microseconds
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.results import Alert, Match
 from tocsin.index.jit.locks import delay_fork
-from tocsin.index.reference.oracle import match_subscription
+from tocsin.index.reference.oracle import best_matches, match_subscription
+from tocsin.index.reference.routing import sees_tombstones
 from tocsin.schemas.codecs.json_codec import decode_event
+from tocsin.schemas.codecs.json_event import TOP, WEIGHTS
 from tocsin.schemas.codecs.notification_codec import event_ref
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import AlertDetails, EventRef, Notification, Subscription
 from tocsin.schemas.validation.output_topic import check_topic_permitted
 from tocsin.schemas.values import Value
-from tocsin.stream.client.events import EventRecord
+from tocsin.stream.client.events import EventRecord, Headers
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.store import AlertCount, MatchCount
 from tocsin.stream.workers.match_task import JobRanking
 from tocsin.stream.workers.notifications import json_body
 from tocsin.stream.workers.record_headers import metadata_fields, replace_metadata
+from tocsin.stream.workers.routing_rules import RoutingRules
 
 Output = tuple[str, Notification]
 """A topic and a notification for it."""
@@ -32,6 +36,15 @@ Output = tuple[str, Notification]
 _Key = tuple[frozenset[tuple[bool, Value | None]], ...]
 
 _decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+
+
+class Record(NamedTuple):
+    """A record that a job has copied to an output topic. Its timestamp is in milliseconds."""
+
+    key: bytes | None
+    value: bytes | None
+    headers: Headers
+    timestamp: int
 
 
 class _RecordMatcher(Matcher):
@@ -63,6 +76,7 @@ class MemoryJob:
         )
         self.subscriptions: dict[str, Subscription] = {}
         self.counts: dict[str, MatchCount] = {}
+        self.records: dict[str, list[Record]] = {}
         self._settings = settings
         self._topic = settings.topics.event_topics[0]
         self._with_policy: dict[str, Subscription] = {}
@@ -71,7 +85,8 @@ class MemoryJob:
 
     def put(self, subscription: Subscription) -> None:
         """Add or replace a subscription, or raise the `ValidationError` that makes it a dead letter."""
-        check_topic_permitted(subscription, self._settings.topics.notification_topics)
+        check_topic_permitted(subscription, self._settings.permitted_topics)
+        RoutingRules.of(self._settings).check(subscription)
         self.matcher.check(subscription)
         self.matcher.put(subscription)
         self.subscriptions[subscription.id] = subscription
@@ -89,9 +104,17 @@ class MemoryJob:
         """Return the notifications of an event, or raise the `ValidationError` that makes it a dead letter."""
         job, millis = self._settings.job, record.millis or to_microseconds(now) // 1000
         metadata = metadata_fields(self._topic, record.key, record.headers)
-        value = json_body(record.value)
-        text = msgspec.json.encode(replace_metadata(_decode_fields(value), metadata))
-        ranking = JobRanking.of(job).at(self._topic, 0, offset)
+        value = b"{}" if record.value is None or self._settings.events.format == "bytes" else json_body(record.value)
+        fields = replace_metadata(_decode_fields(value), metadata)
+        if self._settings.ignores_ranking:
+            fields = {name: field for name, field in fields.items() if name not in (TOP, WEIGHTS)}
+        text, ranking = msgspec.json.encode(fields), JobRanking.of(job).at(self._topic, 0, offset)
+        original = Record(record.key, record.value, record.headers, millis)
+        if record.value is None:
+            tombstone = decode_event(text, 1000 * millis, self._settings.limits)
+            plain = filter(sees_tombstones, self.subscriptions.values())
+            self._copy(original, [id_ for id_, _ in best_matches(plain, tombstone, job.top or None, ranking)], now)
+            return []
         (results,) = self.matcher.notify(
             [text], [EPOCH + timedelta(milliseconds=millis)], top=job.top or None, **msgspec.structs.asdict(ranking)
         )
@@ -99,20 +122,38 @@ class MemoryJob:
         body = msgspec.Raw(value) if job.include_event else msgspec.UNSET
         outputs = []
         for rank, result in enumerate(results, 1):
-            if isinstance(result, Match):
+            if not isinstance(result, Match):
+                outputs.append(self._silence(result) if result.status == "silent" else self._alert(result, event, body))
+            elif not job.forwards:
                 self._count(result.id, now)
                 outputs.append(Notification(result.id, result.score, rank, event, dict(result.labels), body))
-            else:
-                outputs.append(self._silence(result) if result.status == "silent" else self._alert(result, event, body))
-        self._note_policy_matches(text, millis, event, now)
+        has_policy_match = self._note_policy_matches(text, millis, event, now)
+        ids = [result.id for result in results if isinstance(result, Match)]
+        if job.forwards or not (ids or has_policy_match):
+            self._copy(original, ids, now)
         return self._route(outputs)
 
     def advance(self, now: datetime) -> list[Output]:
         """Start the deadlines of newly expected keys, and return the silences that are due."""
         return self._route(map(self._silence, self.matcher.advance(now))) if self._with_policy else []
 
+    def _copy(self, record: Record, ids: Sequence[str], now: datetime) -> None:
+        """Forward a record to the topics of its matches, or else to the topic for unmatched events."""
+        topics, header = self._settings.topics, self._settings.notifications.ids_header
+        by_topic: dict[str, list[str]] = {}
+        for id_ in ids:
+            self._count(id_, now)
+            by_topic.setdefault(self.subscriptions[id_].topic or topics.notifications, []).append(id_)
+        for topic, own in by_topic.items():
+            headers = record.headers
+            if header is not None:
+                headers = *(one for one in headers if one[0] != header), (header, msgspec.json.encode(own))
+            self.records.setdefault(topic, []).append(record._replace(headers=headers))
+        if not ids and topics.unmatched is not None:
+            self.records.setdefault(topics.unmatched, []).append(record)
+
     def _route(self, notifications: Iterable[Notification]) -> list[Output]:
-        default = self._settings.topics.notifications
+        default = self._settings.topics.alert_notifications or self._settings.topics.notifications
         return [(self.subscriptions[one.subscription].topic or default, one) for one in notifications]
 
     def _alert(self, alert: Alert, event: EventRef, body: msgspec.Raw | msgspec.UnsetType) -> Notification:
@@ -133,16 +174,18 @@ class MemoryJob:
             event = event_ref(self._topic, -1, next(self._unique_offsets), None, millis)
         return self._alert(alert, event, msgspec.UNSET)
 
-    def _note_policy_matches(self, text: bytes, millis: int, reference: EventRef, now: datetime) -> None:
-        """Count the matches of subscriptions with a policy. A matcher reports only those that notify."""
-        event = decode_event(text, 1000 * millis, self._settings.limits)
+    def _note_policy_matches(self, text: bytes, millis: int, reference: EventRef, now: datetime) -> bool:
+        """Count the matches that have a policy, and return whether there are any. A matcher reports only alerts."""
+        event, has_match = decode_event(text, 1000 * millis, self._settings.limits), False
         for id_, subscription in self._with_policy.items():
             if match_subscription(subscription, event) is not None:
+                has_match = True
                 self._count(id_, now)
                 if subscription.alert is not None and subscription.alert.silence:
                     key = id_, _to_key(subscription.alert.per, event.attributes)
                     if key not in self._last_matches or self._last_matches[key][0] <= millis:
                         self._last_matches[key] = millis, reference
+        return has_match
 
     def _count(self, id_: str, now: datetime) -> None:
         self.counts[id_] = MatchCount(id_, self.counts[id_].matches + 1 if id_ in self.counts else 1, now)

@@ -49,6 +49,9 @@ def dead_letters(
         list[str] | None, typer.Option(metavar="PARTITION/OFFSET", help="Only the record from there. Repeatable.")
     ] = None,
     replay: Annotated[bool, typer.Option("--replay", help="Send the chosen records back to their topics.")] = False,
+    destination: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Only records that this output topic did not take.")
+    ] = None,
 ) -> None:
     """Show the records that the job rejected, with the reason and their origin, or send them again.
 
@@ -56,12 +59,14 @@ def dead_letters(
     time, key and value. A key or value that is not UTF-8 appears as key_base64 or value_base64.
 
     --replay sends the records that the same options would show, and prints those that it sent. It skips a subscription
-    whose id has a newer record. An event is sent each time that it is chosen.
+    whose id has a newer record. An event is sent each time that it is chosen. A record that an output topic did not
+    take has the further field destination, and is sent only there.
     """
     if replay and follow:
         raise typer.BadParameter("it cannot be combined with --follow", param_hint="--replay")
-    if replay and not (last or reason or topic or key or at):
-        raise typer.BadParameter("choose records with --reason, --topic, --key, --at or --last", param_hint="--replay")
+    if replay and not (last or reason or topic or key or at or destination):
+        message = "choose records with --reason, --topic, --destination, --key, --at or --last"
+        raise typer.BadParameter(message, param_hint="--replay")
     positions = set(map(_position, at or ()))
     settings = load(context, config, overrides)
     from tocsin.stream.client.dead_letters import Selection
@@ -73,7 +78,7 @@ def dead_letters(
         selection.foreign = 0
 
     source = settings.topics.dead_letters
-    selection = Selection(reason, topic, None if key is None else os.fsencode(key), positions)
+    selection = Selection(reason, topic, None if key is None else os.fsencode(key), positions, destination=destination)
     with open_client(settings) as client, TopicReader(settings, source, True, client.connection) as reader:
         existing = selection.latest(reader.read_to(), last)
         if replay and existing:
@@ -84,7 +89,7 @@ def dead_letters(
             return
         show(existing)
         if not existing:
-            print_message(f"no {'such ' * bool(reason or topic or key or at)}dead letters on {source}")
+            print_message(f"no {'such ' * bool(reason or topic or key or at or destination)}dead letters on {source}")
         while follow:
             show(selection.select(reader.read(WAIT_SECONDS)))
             check_reader()
@@ -121,6 +126,7 @@ def _fields(letter: DeadLetter) -> dict[str, Any]:
         "time": format_timestamp(letter.timestamp),
         **_text("key", letter.key),
         **_text("value", letter.value),
+        **({} if letter.destination is None else {"destination": letter.destination}),
     }
 
 

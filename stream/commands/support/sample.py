@@ -30,7 +30,9 @@ def sample_of_file(name: str, settings: Settings, size: int, seed: int, records:
     The first invalid records are reported on stderr. ``records`` names the array of events in a JSON file.
     """
     rng = random.Random(seed)
-    decode = partial(decode_event, time=time.time_ns() // 1000, limits=settings.limits)
+    decode = partial(
+        decode_event, time=time.time_ns() // 1000, limits=settings.limits, ignores_ranking=settings.ignores_ranking
+    )
     chosen: list[tuple[int, Record, Event]] = []
     seen = refused = 0
     with open_lines(name) as file:

@@ -1,0 +1,71 @@
+"""Replays the dead letters of records that a destination did not take, by writing them to that destination.
+
+Publishing such a record again would repeat it in every other topic that it matched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from confluent_kafka import KafkaError, KafkaException, Message, Producer
+
+from tocsin.stream.client.connection import ACKNOWLEDGE_SECONDS, Connection
+from tocsin.stream.client.events import producer_options
+from tocsin.stream.client.results import DeadLetter, Replay
+from tocsin.stream.config.settings import Settings
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
+
+
+def redeliver(connection: Connection, letters: Sequence[DeadLetter], result: Replay) -> None:
+    """Send each record to its destination, in the order of its source. One that fails again is skipped."""
+    settings, by_topic, seen = connection.settings, dict[str, list[DeadLetter]](), set[object]()
+    for letter in sorted(letters, key=lambda letter: (letter.topic, letter.partition, letter.offset)):
+        identity = letter.origin, letter.destination
+        if letter.truncated:
+            result.skipped.append((letter, "it is truncated"))
+        elif not letter.destination or not _may_receive(settings, letter.destination):
+            result.skipped.append((letter, f"the topic {letter.destination} is not one of the job's outputs"))
+        elif letter.offset >= 0 and identity in seen:  # a notification has no position
+            result.skipped.append((letter, "it repeats an earlier dead letter"))
+        else:
+            seen.add(identity)
+            by_topic.setdefault(letter.destination, []).append(letter)
+    for topic, own in by_topic.items():
+        if connection.metadata().partitions_now(topic):
+            _send(settings, topic, own, result)
+        else:
+            result.skipped.extend((letter, f"the topic {topic} does not exist; create it first") for letter in own)
+
+
+def _may_receive(settings: Settings, topic: str) -> bool:
+    is_output = topic in settings.permitted_topics and topic != settings.topics.alert_notifications
+    return is_output or topic == settings.topics.unmatched
+
+
+def _send(settings: Settings, topic: str, letters: Sequence[DeadLetter], result: Replay) -> None:
+    """Place the records as the job would. They go one at a time, because a broker rejects whole batches."""
+    configuration = clients.producer(settings)
+    if settings.job.forwards or topic == settings.topics.unmatched:
+        configuration["partitioner"] = JAVA_PARTITIONER
+    producer, outcomes = Producer(configuration), dict[int, KafkaError | None]()
+
+    def note(number: int, error: KafkaError | None, _: Message) -> None:
+        outcomes[number] = error
+
+    for number, letter in enumerate(letters):
+        options = producer_options(letter.headers, letter.event_timestamp)
+        try:
+            producer.produce(topic, letter.value, letter.key, on_delivery=partial(note, number), **options)
+        except KafkaException as error:
+            outcomes[number] = error.args[0]
+        if producer.flush(ACKNOWLEDGE_SECONDS):
+            break
+    for number, letter in enumerate(letters):
+        if number not in outcomes:
+            result.skipped.append((letter, f"the brokers do not acknowledge records for {topic}; try again"))
+        elif (failure := outcomes[number]) is not None:
+            result.skipped.append((letter, f"the topic {topic} rejects it: {failure.str()}"))
+        else:
+            result.sent.append(letter)

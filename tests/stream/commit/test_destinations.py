@@ -1,0 +1,225 @@
+"""Records reach their topics byte for byte, and a topic that takes none or only some never holds up the others."""
+
+import pickle
+import random
+import time
+from collections import Counter
+from contextlib import closing
+from functools import partial
+from types import SimpleNamespace
+
+import msgspec
+import pyarrow as pa
+import pytest
+from confluent_kafka.admin import AclOperation, AdminClient, NewTopic, ResourceType
+
+import tocsin
+from tests.e2e.harness import set_topic_config
+from tests.e2e.secure import CERTIFIED, prefixed, secure_broker, topic
+from tests.stream.kafka.test_output_topics import committed
+from tests.support.stream.own_topics import settings_of_its_own
+from tests.support.stream.routing import Record, as_record, draw_records
+from tests.support.waiting import wait_for
+from tocsin.stream.client.dead_letters import decode_dead_letter
+from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.commit.run_claim import RunClaim
+from tocsin.stream.kafka.partitioners import partition_of
+from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.queries.task_commits import TaskCommits
+from tocsin.stream.workers import rows
+from tocsin.stream.workers.rows import Kind
+
+NOW = time.time_ns() // 1_000_000
+
+
+class Router:
+    """The producer of a job whose tenants have a prefix. With ``job.commit = "tasks"``, one task commits."""
+
+    def __init__(self, servers, *overrides, forwards=True):
+        settings = settings_of_its_own(
+            SimpleNamespace(bootstrap_servers=servers), *["job.emit=forward"] * forwards, *overrides
+        )
+        self.prefix, self.servers = f"{settings.job.name}.", servers
+        topics = msgspec.structs.replace(settings.topics, outputs=f"{self.prefix}*", unmatched=f"{self.prefix}rest")
+        self.settings = msgspec.structs.replace(settings, topics=topics)
+        self.admin, self.offset = AdminClient({"bootstrap.servers": servers}), 0
+        ensure_topics(self.settings)
+
+    def start(self, kafka=None):
+        settings = msgspec.structs.replace(self.settings, kafka=kafka or self.settings.kafka)
+        self.output, self.tasks = TransactionalOutput(settings, "events", settings.topics.events, 1), None
+        if settings.job.commit == "tasks":
+            claim = RunClaim(settings, TransactionalOutput(settings, "subscriptions", settings.topics.subscriptions, 1))
+            claim.publish()
+            self.tasks = TaskCommits(settings, self.output, claim, 0)
+        return closing(self.output)
+
+    def create(self, **configs):
+        new = [NewTopic(self.prefix + name, 3, 1, config=config) for name, config in configs.items()]
+        for answer in self.admin.create_topics(new).values():
+            answer.result(30)
+        wait_for(lambda: {one.topic for one in new} <= self.admin.list_topics(timeout=10).topics.keys(), 30)
+
+    def delete(self, name):
+        self.admin.delete_topics([self.prefix + name])[self.prefix + name].result(30)
+        wait_for(lambda: self.prefix + name not in self.admin.list_topics(timeout=10).topics, 30)
+
+    def forward(self, names, records, ids=None):
+        """Commit each record to each tenant, and return the number of dead letters by reason."""
+        keys = [one.key for one in records for _ in names]
+        routed = [(self.prefix + name, ids, self.original(one, n)) for n, one in enumerate(records) for name in names]
+        return self.commit(rows.record_batch(Kind.FORWARDED, keys, list(map(msgspec.msgpack.encode, routed))))
+
+    def original(self, record, number):
+        return record.value, record.headers, record.millis, self.settings.topics.events, 0, self.offset + number
+
+    def commit(self, batch):
+        self.offset += batch.num_rows
+        if self.tasks is None:
+            result = self.output.commit([batch], {0: self.offset})
+        else:
+            _, result = self.tasks.commit(SimpleNamespace(each=partial(self._passes, batch)), {0: self.offset})
+        return {reason: count for (_, reason), count in result.dead_letters.items()}
+
+    def _passes(self, batch, finish):
+        source = pa.record_batch({"partition": [0], "offset": [self.offset - 1]})
+        for _ in range(8):
+            yield (
+                results := list(pickle.loads(pickle.dumps(finish))(lambda read: [batch for _ in read], iter([source])))
+            )
+            if not rows.values_of(results, Kind.POSTPONED):
+                return
+        pytest.fail("the task never committed")
+
+    def read(self, name):
+        """Return a topic's records by timestamp, after checking the partition and the order of each key."""
+        found = committed(self.settings, self.prefix + name)
+        partitions, latest = len(self.admin.list_topics(timeout=10).topics[self.prefix + name].partitions), {}
+        for record in found:
+            if record.key() is not None:
+                assert record.partition() == partition_of(record.key(), "murmur2", partitions)
+                assert latest.get(record.key(), -1) <= record.timestamp()[1]
+                latest[record.key()] = record.timestamp()[1]
+        return sorted(map(as_record, found), key=lambda record: record.millis)
+
+    def letters(self):
+        return list(map(decode_dead_letter, committed(self.settings, self.settings.topics.dead_letters)))
+
+    def client(self):
+        names = "events", "subscriptions", "notifications", "dead_letters", "outputs", "unmatched"
+        given = {f"topics.{name}": getattr(self.settings.topics, name) for name in names}
+        return tocsin.Client(
+            self.servers, settings=given | {"job.name": self.settings.job.name, "job.emit": self.settings.job.emit}
+        )
+
+
+MODES = ["job.commit=driver", pytest.param("job.commit=tasks", marks=pytest.mark.exhaustive)]
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_each_destination_gets_what_it_accepts_and_a_replay_reaches_only_the_one_that_failed(broker, mode):
+    router, noise = Router(broker.bootstrap_servers, mode), random.Random(0).randbytes
+    recent, small = {"message.timestamp.before.max.ms": "3600000"}, {"max.message.bytes": "2000"}
+    router.create(all={}, recent=recent, small=small, compacted={"cleanup.policy": "compact"})
+    old, large = Record(b"old", b"1", (), NOW - 7_200_000), Record(b"large", noise(3000), (), NOW + 1000)
+    sent = [old, *draw_records(60, millis=NOW), *(Record(b"k", noise(700), (), NOW + 100 + n) for n in range(9)), large]
+    keyed = [one for one in sent if one.key is not None]
+    with router.start():
+        assert router.forward(["all", "missing", "recent", "small", "compacted"], sent) == {
+            "destination.missing": len(sent),
+            "destination.timestamp": 1,
+            "destination.too_large": 1,
+            "destination.no_key": len(sent) - len(keyed),
+        }
+        assert [router.read(name) for name in ("recent", "small", "compacted")] == [sent[1:], sent[:-1], keyed]
+        with router.client() as client:
+            letters = client.dead_letters(destination=f"{router.prefix}missing")
+            assert {why for _, why in client.replay(letters).skipped} == {
+                f"the topic {router.prefix}missing does not exist; create it first"
+            }
+            router.create(missing={})
+            stray = msgspec.structs.replace(letters[0], destination=router.settings.topics.events)
+            result = client.replay([*letters, letters[0], stray, *client.dead_letters(reason="destination.timestamp")])
+        assert (len(result.sent), len(result.skipped)) == (len(sent), 3)
+        later = [Record(b"k", None, (), NOW + 2000)]
+        assert router.forward(["all", "missing"], later) == {}
+    assert router.read("all") == router.read("missing") == sent + later
+    assert committed(router.settings, router.settings.topics.events) == []
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_destination_that_changes_while_the_job_runs_stops_no_other(broker, mode):
+    router = Router(broker.bootstrap_servers, mode)
+    router.create(stays={}, deleted={}, shrinks={})
+    sent = [Record(b"k", random.Random(n).randbytes(3000), (), NOW + n) for n in range(4)]
+    names = ["deleted", "shrinks", "stays"]
+    with router.start():
+        assert router.forward(names, sent[:1]) == {}
+        router.delete("deleted")
+        assert router.forward(names, sent[1:2]) == {"destination.missing": 1}
+        router.create(deleted={})
+        set_topic_config(router.servers, f"{router.prefix}shrinks", "max.message.bytes", "2000")
+        assert router.forward(names, sent[2:3]) == {"destination.too_large": 1}
+        set_topic_config(router.servers, f"{router.prefix}shrinks", "max.message.bytes", "9000")
+        assert router.forward(names, sent[3:]) == {}
+    assert [router.read(name) for name in names] == [sent[2:], [*sent[:2], sent[3]], sent]
+
+
+def test_a_job_that_notifies_checks_prefixes_and_places_unmatched_records_like_java(broker):
+    router = Router(broker.bootstrap_servers, forwards=False)
+    router.create(a={})
+    sent = draw_records(40, millis=NOW)
+    originals = [msgspec.msgpack.encode(router.original(one, n)) for n, one in enumerate(sent)]
+    values = [msgspec.msgpack.encode((router.prefix + name, [], b"{}")) for name in ("a", "b", "b", "rest")]
+    with router.start(), router.client() as client:
+        assert router.commit(rows.record_batch(Kind.UNMATCHED, [one.key for one in sent], originals)) == {}
+        reasons = router.commit(rows.record_batch(Kind.NOTIFICATION_WITH_TOPIC, [b"s"] * 4, values))
+        assert reasons == {"destination.missing": 2, "notification.topic_not_permitted": 1}
+        router.create(b={})
+        assert len(client.replay(client.dead_letters(reason="destination")).sent) == 2
+        assert client.notification_topics(None, True)[1:] == [f"{router.prefix}a", f"{router.prefix}b"]
+    assert router.read("rest") == sent
+    assert [len(committed(router.settings, router.prefix + name)) for name in "ab"] == [1, 2]
+
+
+def test_stored_subscriptions_mix_no_alerts_with_records_and_the_ids_header_cannot_be_forged(broker):
+    router = Router(broker.bootstrap_servers, "notifications.ids_header=ids")
+    router.create(a={})
+    with router.start():
+        assert router.forward(["a", "rest"], [Record(b"k", b"", (("ids", b"x"), ("h", b"1")), NOW)], b'["s"]') == {
+            "notification.topic_not_permitted": 1
+        }
+        alerts = rows.record_batch(Kind.NOTIFICATION, [b"s"], [b"{}"])
+        assert router.commit(alerts) == {"notification.topic_not_permitted": 1}
+    assert router.read("a") == [Record(b"k", b"", (("h", b"1"), ("ids", b'["s"]')), NOW)]
+    assert committed(router.settings, router.settings.topics.notifications) == []
+
+
+@pytest.mark.exhaustive
+def test_a_denied_destination_or_one_with_a_hidden_limit_stops_no_other(tmp_path):
+    with secure_broker(tmp_path) as secured:
+        for mode in ("job.commit=driver", "job.commit=tasks"):
+            router = Router(secured.plain, mode)
+            name, prefix = router.settings.job.name, router.prefix
+            router.create(open={}, hidden={}, described={}, revoked={}, small={"max.message.bytes": "2000"})
+            rules = [
+                prefixed(kind, f"{name}-", AclOperation.ALL)
+                for kind in (ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID)
+            ]
+            writable = [
+                rule for own in ("open", "revoked", "small") for rule in topic(prefix + own, AclOperation.WRITE)
+            ]
+            secured.allow(CERTIFIED, [*rules, *writable, *topic(f"{prefix}described", AclOperation.DESCRIBE)])
+            files = {"ca": secured.authority, "certificate": secured.certificate, "key": secured.key}
+            login = {"security.protocol": "SSL"} | {f"ssl.{kind}.location": str(file) for kind, file in files.items()}
+            sent = [Record(b"k", random.Random(n).randbytes(size), (), NOW + n) for n, size in enumerate((9, 3000, 9))]
+            names = ["hidden", "described", "revoked", "small", "open"]
+            with router.start(
+                msgspec.structs.replace(router.settings.kafka, bootstrap_servers=secured.mutual, client=login)
+            ):
+                assert router.forward(names, sent[:1]) == {"destination.denied": 2}
+                assert router.forward(names, sent[1:2]) == {"destination.denied": 2, "destination.rejected": 1}
+                secured.revoke(CERTIFIED, *topic(f"{prefix}revoked", AclOperation.WRITE))
+                assert router.forward(names, sent[2:]) == {"destination.denied": 3}
+            assert [router.read(own) for own in names[2:]] == [sent[:2], sent[::2], sent]
+            assert Counter(letter.destination for letter in router.letters())[f"{prefix}hidden"] == 3
