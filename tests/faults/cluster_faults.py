@@ -29,11 +29,13 @@ class ClusterWorld(World):
     must_stay_up = True
     pause = 0.25  # the brokers need the processor
 
-    def __init__(self, cluster: Cluster, folder: Path, seed: int, commit: str, shards: int) -> None:
+    def __init__(
+        self, cluster: Cluster, folder: Path, seed: int, commit: str, shards: int, forwards: bool = False
+    ) -> None:
         self.cluster = cluster
         # Commit markers can wait for an election; the job would match without the subscriptions behind them.
         settings = {"subscriptions.open_transaction_seconds": 60, "shards": shards}
-        super().__init__(cluster.bootstrap_servers, folder, seed, CLUSTER_FAULTS, settings, commit)
+        super().__init__(cluster.bootstrap_servers, folder, seed, CLUSTER_FAULTS, settings, commit, forwards)
 
     def leader_of(self, topic: str) -> Broker:
         """Return the leader of a random partition."""

@@ -50,7 +50,15 @@ class ProxiedWorld(World):
     """A job that reaches one broker through a proxy, and keeps its state on a small disk."""
 
     def __init__(
-        self, broker: Broker, proxy: Proxy, disk: SmallDisk, folder: Path, seed: int, commit: str, shards: int
+        self,
+        broker: Broker,
+        proxy: Proxy,
+        disk: SmallDisk,
+        folder: Path,
+        seed: int,
+        commit: str,
+        shards: int,
+        forwards: bool = False,
     ) -> None:
         self.broker = broker
         self.proxy = proxy
@@ -61,7 +69,7 @@ class ProxiedWorld(World):
             "shards": shards,
             **driver.SPECULATION,
         }
-        super().__init__(broker.bootstrap_servers, folder, seed, FAULTS, settings, commit)
+        super().__init__(broker.bootstrap_servers, folder, seed, FAULTS, settings, commit, forwards)
         if not disk.mounted:
             self.unavailable[DISK] = "this process may not mount a small file system"
 

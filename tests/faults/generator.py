@@ -11,9 +11,12 @@ import msgspec
 from confluent_kafka import KafkaException, Producer
 
 from tests.e2e.harness import Client, quiet, set_topic_config
+from tests.faults.forwarding import ForwardingCheck
 from tests.faults.history import History
 from tests.faults.policies import POLICIES, PolicyCheck
 from tests.faults.world import World
+from tests.support.stream.routing import Record
+from tocsin.stream.config.settings_tables import Kafka
 
 IDS = 30
 EVENTS_AT_ONCE = 5
@@ -36,11 +39,15 @@ ONE_AT_A_TIME = {"enable.idempotence": True, "max.in.flight": 1}
 class Pending:
     """An event that the broker has not acknowledged yet."""
 
-    def __init__(self, producer: Producer, topic: str, event: dict[str, Any], now: int, partition: int = -1) -> None:
+    def __init__(
+        self, producer: Producer, topic: str, event: dict[str, Any], record: Record, now: int, partition: int = -1
+    ) -> None:
+        self.record = record
         self.event = event
         self.produced_at = now
         self.place: tuple[int, int] | None = None
-        producer.produce(topic, msgspec.json.encode(event), partition=partition, on_delivery=self._delivered)
+        headers = list(record.headers)
+        producer.produce(topic, record.value, record.key, partition, on_delivery=self._delivered, headers=headers)
 
     def _delivered(self, error: Any, message: Any) -> None:
         assert error is None, error
@@ -60,11 +67,13 @@ class Generator:
         Number of aborted transactions; each contained an event and a subscription that matches everything.
     policies
         Checks the alerts, if the world has policies.
+    forwarding
+        Checks the copies, if the job forwards.
     """
 
     def __init__(self, world: World) -> None:
         bootstrap, job = world.servers, world.job
-        self.history = History()
+        self.history = History(has_scores=not world.forwards)
         self.client = Client(bootstrap, job)
         scattered = {"sticky.partitioning.linger.ms": 0}
         self.client.producer = Producer(quiet(bootstrap) | IMPATIENT | ONE_AT_A_TIME | scattered)
@@ -81,6 +90,11 @@ class Generator:
         self.policies = PolicyCheck() if world.has_policies else None
         if self.policies is not None:
             self.client.subscribe(POLICIES)
+        self.forwarding = None
+        if world.forwards:
+            settings = msgspec.structs.replace(job.settings, kafka=Kafka(bootstrap_servers=bootstrap))
+            self.forwarding = ForwardingCheck(bootstrap, settings, self._random)
+            self.client.subscribe(self.forwarding.fixed)
 
     def run(self, seconds: float) -> None:
         """Generate load for the given number of seconds."""
@@ -120,18 +134,26 @@ class Generator:
         for one in pending:
             assert one.place is not None
             self.history.published(one.place, one.event, one.produced_at, self.during)
-            if self.policies is not None:
+            if self.forwarding is not None:
+                self.forwarding.published(one.place, one.record._replace(millis=one.millis))
+            if self.policies is not None and one.record.value is not None:
                 self.policies.published(one.place, one.event, one.millis)
 
     def close(self) -> None:
         self.client.close()
+        if self.forwarding is not None:
+            self.forwarding.reader.close()
 
     def _send_event(self, producer: Producer, partition: int = -1) -> Pending:
         event = {"a": self._random.randrange(8), "b": self._random.randrange(10)}
         if self.policies is not None:
             partition = self._random.randrange(2) if partition < 0 else partition
             event |= {"k": 10 * partition + self._random.randrange(3), "n": next(self._numbers)}
-        return Pending(producer, self._topics.events, event, self.history.now, partition)
+        record = Record(None, msgspec.json.encode(event))
+        if self.forwarding is not None:
+            record = self.forwarding.draw(event, next(self._numbers))
+            event = {} if record.value is None else event
+        return Pending(producer, self._topics.events, event, record, self.history.now, partition)
 
     def _change(self) -> None:
         id_ = f"s{self._random.randrange(IDS)}"
@@ -140,7 +162,8 @@ class Generator:
         if text is None:
             self.client.unsubscribe([id_])
         else:
-            self.client.subscribe({id_: {"filter": text}})
+            routed = {} if self.forwarding is None else {"topic": self.forwarding.topic_of(id_)}
+            self.client.subscribe({id_: {"filter": text} | routed})
         self.history.changed(id_, text)
         if self.policies is not None and self._random.random() < 0.2:  # an edit that must keep the state
             edited = self._random.choice(sorted(POLICIES))

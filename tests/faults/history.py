@@ -65,9 +65,11 @@ class History:
     """The changes and events of a single writer that waits for each acknowledgement, so changes are totally ordered.
 
     An event must be matched against each subscription's version at the time it was produced, or a later version.
+    Without ``has_scores``, as for forwarded records, the score of every match is True.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, has_scores: bool = True) -> None:
+        self._score = _score if has_scores else lambda *given: None if _score(*given) is None else True
         self._now = 0
         self._versions: dict[str, list[Version]] = {}
         self._events: list[Published] = []
@@ -133,10 +135,10 @@ class History:
                 verdict.note("doubled", f"{id_} of {event}")
         for id_, versions in self._versions.items():
             score = scores.pop(id_, None)
-            if any(_score(version.filter, text) == score for version in _in_force(versions, at)):
+            if any(self._score(version.filter, text) == score for version in _in_force(versions, at)):
                 verdict.right += 1
                 continue
-            allowed = {_score(version.filter, text) for version in _in_force(versions, at)}
+            allowed = {self._score(version.filter, text) for version in _in_force(versions, at)}
             if score is None:
                 verdict.note("lost", f"{id_} of {event}: expected one of {allowed}")
             else:

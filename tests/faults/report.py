@@ -163,12 +163,14 @@ class Report:
         policies: bool = False,
         pause: float = 0.0,
         standby: bool = False,
+        forward: bool = False,
     ) -> str:
         """Return the table as a Markdown page, with the command that reproduces it."""
         parts = "" if self.runs == 1 else f", in {self.runs} runs with `--resume`"
         options = {"brokers": self.brokers, "commit": commit, "shards": shards}
         given = [f"--{name} {value}" for name, value in options.items() if value not in (1, "driver")]
-        given += ["--policies"] * policies + ["--standby"] * standby + [f"--pause {pause:g}"] * bool(pause)
+        given += ["--policies"] * policies + ["--standby"] * standby + ["--forward"] * forward
+        given += [f"--pause {pause:g}"] * bool(pause)
         arguments = " ".join([*given, f"--seed {seed}"])
         lines = [
             "# Faults under load",

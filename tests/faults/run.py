@@ -1,7 +1,7 @@
 """Injects faults into a job under load and counts lost, duplicated and wrong notifications and stalls; all must be 0.
 
 Command: ``python -m tests.faults.run --faults 200 [--brokers 3] [--commit tasks] [--shards 2] [--policies]
-[--standby] [--pause 0] [--seed 1] [--table FILE] [--resume FILE]``; ``make faults N=200``.
+[--standby] [--forward] [--pause 0] [--seed 1] [--table FILE] [--resume FILE]``; ``make faults N=200``.
 
 The job runs on local[2] with two partitions, reaches one broker through a proxy, and keeps its state on a small disk.
 One writer continuously publishes events and changes a few dozen subscriptions. Faults are 0.1 to 1 s apart. After each
@@ -17,6 +17,7 @@ With ``--standby`` two instances run, and the faults are those of `tests.faults.
 
 ``--commit`` sets ``job.commit``. With ``alternating``, each job that takes over uses another mode than the one before.
 ``--policies`` adds subscriptions with alert policies of every kind, whose alerts are checked in the same way.
+``--forward`` lets the job forward records, which `tests.faults.forwarding` compares with those that were published.
 ``--pause`` slows the load. On a slow machine, most of a run otherwise goes to the backlogs of its restarts.
 """
 
@@ -111,7 +112,14 @@ class Trial:
         report, load = self._report, self._load
         if load.policies is not None:
             report.verdicts.setdefault(load.during, Verdict()).add(load.policies.judge(load.client, is_last))
-        for during, verdict in load.history.judge_each(load.client.matches_by_event()).items():
+        matches = load.client.matches_by_event()
+        if load.forwarding is not None:
+            copies, forwarded = load.forwarding.judge()
+            report.verdicts.setdefault(load.during, Verdict()).add(copies)
+            for notification in load.client.found:
+                report.verdicts[load.during].note("wrong", f"{notification} is among the alerts")
+            matches = forwarded
+        for during, verdict in load.history.judge_each(matches).items():
             report.verdicts.setdefault(during, Verdict()).add(verdict)
         for late in self._order.late(load.client.found):
             report.verdicts.setdefault("", Verdict()).note("wrong", late)
@@ -174,18 +182,24 @@ class Trial:
 
 @contextlib.contextmanager
 def started_world(
-    folder: Path, seed: int, brokers: int, commit: str = "driver", shards: int = 1, standby: bool = False
+    folder: Path,
+    seed: int,
+    brokers: int,
+    commit: str = "driver",
+    shards: int = 1,
+    standby: bool = False,
+    forward: bool = False,
 ) -> Iterator[World]:
     """Start a cluster, or a single broker with a proxy for each instance, and the small disk for a single one."""
     if brokers > 1:
         with started_cluster(folder) as cluster:
-            yield ClusterWorld(cluster, folder, seed, commit, shards)
+            yield ClusterWorld(cluster, folder, seed, commit, shards, forward)
     elif standby:
         with Proxy() as first, Proxy() as second, _proxied_broker(folder, first, second) as broker:
-            yield StandbyWorld(broker.bootstrap_servers, (first, second), folder, seed, commit, shards)
+            yield StandbyWorld(broker.bootstrap_servers, (first, second), folder, seed, commit, shards, forward)
     else:
         with Proxy() as proxy, SmallDisk(folder / "disk") as disk, _proxied_broker(folder, proxy) as broker:
-            yield ProxiedWorld(broker, proxy, disk, folder, seed, commit, shards)
+            yield ProxiedWorld(broker, proxy, disk, folder, seed, commit, shards, forward)
 
 
 def _proxied_broker(folder: Path, *proxies: Proxy) -> Broker:
@@ -214,6 +228,7 @@ def run(
     policies: bool = False,
     pause: float = 0.0,
     standby: bool = False,
+    forward: bool = False,
 ) -> Report:
     """Run a trial with its own brokers, continuing the report ``before``, which gives their number.
 
@@ -221,7 +236,7 @@ def run(
     """
     before = before or Report()
     with (
-        started_world(folder, seed + before.faults.total(), before.brokers, commit, shards, standby) as world,
+        started_world(folder, seed + before.faults.total(), before.brokers, commit, shards, standby, forward) as world,
         contextlib.closing(world),
     ):
         world.has_policies, world.pause = policies, pause
@@ -239,6 +254,7 @@ def main() -> int:
     cli.add_argument("--shards", type=count, default=1, help="number of shards of the index (1)")
     cli.add_argument("--policies", action="store_true", help="add subscriptions with alert policies")
     cli.add_argument("--standby", action="store_true", help="run a standby too, and inject takeovers")
+    cli.add_argument("--forward", action="store_true", help="forward the records, and compare their bytes")
     cli.add_argument("--pause", type=amount_or_none, default=0.0, help="seconds between rounds of the load (0)")
     all_kinds = [*KINDS[1], *KINDS[3], *TAKEOVER_FAULTS]
     cli.add_argument("--kinds", nargs="+", choices=all_kinds, help="fault kinds (all that the other options allow)")
@@ -261,7 +277,7 @@ def main() -> int:
     if before.brokers != options.brokers:
         raise TocsinError(f"{options.resume} is from a run with --brokers {before.brokers}; pass that, or another file")
     printed = len(before.reasons)
-    modes = options.commit, options.shards, options.policies, options.pause, options.standby
+    modes = options.commit, options.shards, options.policies, options.pause, options.standby, options.forward
 
     def on_progress(report: Report) -> None:
         nonlocal printed

@@ -39,11 +39,20 @@ class StandbyWorld(World):
         The proxy of each of them, in that order.
     """
 
-    def __init__(self, servers: str, proxies: Sequence[Proxy], folder: Path, seed: int, commit: str, shards: int):
+    def __init__(
+        self,
+        servers: str,
+        proxies: Sequence[Proxy],
+        folder: Path,
+        seed: int,
+        commit: str,
+        shards: int,
+        forwards: bool = False,
+    ):
         self.proxies = list(proxies)
         settings = {"transaction_timeout_ms": int(1000 * TRANSACTION_SECONDS), "shards": shards}
         settings |= {"standby": "true", "standby_timeout_seconds": TIMEOUT_SECONDS}
-        super().__init__(servers, folder, seed, TAKEOVER_FAULTS, settings, commit)
+        super().__init__(servers, folder, seed, TAKEOVER_FAULTS, settings, commit, forwards)
         self.standby = self.another_job()
         self.imports = Imports(servers, self.job.topics.subscriptions, self.random)
 

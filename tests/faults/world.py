@@ -13,7 +13,7 @@ from typing import Any
 import psutil
 
 from tests.e2e.harness import JobUnderTest, Topics
-from tests.faults import driver
+from tests.faults import driver, forwarding
 from tests.support.stream.ratification import ratification_of
 
 ARMED_SECONDS = 10.0
@@ -41,6 +41,8 @@ class World:
     ----------
     commit
         A key of `COMMITS`.
+    forwards
+        Whether the job forwards records.
     servers
         The brokers' addresses for the load generator.
     faults, unavailable
@@ -75,7 +77,9 @@ class World:
         faults: Mapping[str, Callable[..., None]],
         settings: dict[str, Any],
         commit: str = "driver",
+        forwards: bool = False,
     ) -> None:
+        self.forwards = forwards
         self.commit = commit
         self.servers = servers
         self.faults = faults
@@ -98,6 +102,7 @@ class World:
         modes = COMMITS[self.commit]
         settings = BATCHES | self._job_settings(number) | modes[number % len(modes)]
         settings |= {"metrics_file": folder / "metrics.jsonl"}
+        settings |= forwarding.job_settings(self._topics) if self.forwards else {}
         job = JobUnderTest(self.servers, self._topics, folder, **settings)
         command = job.process.command
         command[command.index("-m") : command.index("--config")] = [driver.__file__]
