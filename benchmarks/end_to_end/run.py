@@ -5,7 +5,11 @@ share the machine. Each size gets a warm-up, then steady loads of 500, 1,000 and
 runs from an event's record timestamp to the arrival of its first notification at a ``read_committed`` consumer. The
 rate at which the backlog drains is the job's maximum throughput.
 
-Command: ``python -m benchmarks.end_to_end [--subscriptions 10000 100000 1000000] [--seconds 30] [--warm-up 45]``
+With ``--forwarding``, it instead compares how fast a backlog drains with ``job.emit = "forward"`` and with
+``job.include_event``; see `benchmarks.end_to_end.forwarding`.
+
+Command: ``python -m benchmarks.end_to_end [--subscriptions 10000 100000 1000000] [--seconds 30] [--warm-up 45]
+[--forwarding]``
 """
 
 from __future__ import annotations
@@ -16,6 +20,7 @@ import time
 import numpy as np
 from rich.console import Console
 
+from benchmarks.end_to_end.forwarding import compare_forwarding
 from benchmarks.end_to_end.report import Measurement, Phases, draw, ms, store, table
 from benchmarks.harness.flights import RunningJob, flights, running_job
 from benchmarks.support.command import amount, amount_or_none, count, parser
@@ -33,6 +38,9 @@ def main() -> None:
     require_folder()
     console = Console(width=170)
     workload = flights(max(options.subscriptions), console)
+    if options.forwarding:
+        compare_forwarding(workload, options, console)
+        return
     for size in options.subscriptions:
         rows = store(RESULTS / "end_to_end.json", _measure(workload, size, options, console))
         draw(rows, RESULTS / "end_to_end.png")
@@ -114,4 +122,6 @@ def _options() -> argparse.Namespace:
     )
     options.add_argument("--events", type=count, default=500_000, help="size of the backlog")
     options.add_argument("--commit", choices=("driver", "tasks", "auto"), default="driver", help="sets job.commit")
+    options.add_argument("--forwarding", action="store_true", help="compare forwarding with job.include_event")
+    options.add_argument("--rounds", type=count, default=3, help="backlogs for each job, with --forwarding")
     return options.parse_args()
