@@ -70,8 +70,8 @@ def listen(
 
     chosen = NotificationFilter.of(subscription, prefix, parse_labels(label or []))
     is_routed = chosen.is_set and not topic
-    names = ", ".join(settings.topics.notification_topics) if is_routed else topic or settings.topics.notifications
     with open_client(settings) as client, client.notification_reader(topic, from_beginning, is_routed) as reader:
+        names = ", ".join(client.notification_topics(topic, is_routed))
         print_message(f"listening to {names} at {settings.kafka.bootstrap_servers}; press Ctrl-C to stop")
         notifications = _poll(reader, chosen, count)
         if json or not sys.stdout.isatty():

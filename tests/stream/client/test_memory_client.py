@@ -52,7 +52,7 @@ class TestAsyncMemoryClient(ClientContract):
 
 
 def test_the_asynchronous_client_has_every_method_with_its_arguments():
-    for_commands = {"event_sender", "notification_reader"}
+    for_commands = {"event_sender", "notification_reader", "notification_topics"}
     for name, method in inspect.getmembers(tocsin.Client, inspect.isfunction):
         if not name.startswith("_") and name not in for_commands:
             twin = getattr(tocsin.AsyncClient, name)
