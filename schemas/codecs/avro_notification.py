@@ -32,7 +32,8 @@ NULL, PRESENT, END = b"\0", b"\2", b"\0"
 """The branches of a union with null, and the end of an array or map."""
 
 _double = struct.Struct("<d").pack
-_decode_alert = msgspec.json.Decoder(AlertDetails).decode
+_decode_details = msgspec.json.Decoder(AlertDetails).decode
+_decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _decode_labels = msgspec.json.Decoder(dict[str, str]).decode
 
 
@@ -70,6 +71,14 @@ class AvroNotificationEncoder:
             encode_bytes(id_) + _double(points / SCORE_SCALE) + encode_labels(labels) for id_, points, labels in matches
         ]
         return b"".join((self._prefix, event, _block(items), _optional(body)))
+
+
+def _decode_alert(header: bytes) -> AlertDetails:
+    """Validate a header. A total keeps its text, because a float would lose digits."""
+    details = _decode_details(header)
+    if isinstance(details.total, float):
+        return msgspec.structs.replace(details, total=_decode_fields(header)["total"])
+    return details
 
 
 def notification_as_json(value: bytes, alert: bytes | None = None) -> bytes:

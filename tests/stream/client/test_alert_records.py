@@ -53,6 +53,11 @@ def test_no_other_header_passes_for_an_alert():
         assert notification_as_json(MATCH, header) == notification_as_json(MATCH)
 
 
+def test_the_total_of_an_avro_alert_keeps_every_digit():
+    header = b'{"key":{},"status":"firing","total":1000.000000000000000001}'
+    assert notification_as_json(MATCH, header).endswith(b'"alert":%b}' % header)
+
+
 def test_the_api_page_describes_every_option_of_a_policy():
     assert policy_schema.AlertPolicy.__struct_encode_fields__ == AlertPolicy.__struct_encode_fields__
 
