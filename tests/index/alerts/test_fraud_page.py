@@ -27,6 +27,18 @@ def test_a_filter_of_the_page(text, event, matches):
     assert bool(matcher.match(json.loads(event), time=datetime(2026, 3, 1, tzinfo=UTC))) == (matches == "yes")
 
 
+@pytest.mark.filterwarnings("ignore")
+def test_the_rule_for_incomplete_payments_reports_each_one_that_a_sum_leaves_out():
+    matcher, (text,) = Matcher(), {text for text, _, _ in FILTERS if text.startswith("type = 'payment'")}
+    matcher.add("incomplete", text)
+    matcher.add("sum", "true", alert={"per": "card", "sum": "amount", "over": 9, "within": "1h"})
+    cards = "c1", None, [None], {"number": 1}
+    amounts = 10, 10**30, "10", 0, -10, None, float("inf"), float("nan"), [10, 20], [5, 5], [10, "x"], {"value": 10}
+    events = [{"type": "payment", "card": card, "amount": amount} for card in cards for amount in amounts]
+    results = matcher.notify(events, [datetime(2026, 3, 1, tzinfo=UTC)] * len(events))
+    assert [[one.id for one in own] for own in results] == [["sum"]] * 2 + [["incomplete"]] * (len(events) - 2)
+
+
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize(("subscription", "table"), TIMELINES, ids=range(len(TIMELINES)))
 def test_a_timeline_of_the_page(subscription, table):
