@@ -141,6 +141,8 @@ def test_a_sum_is_entered_and_its_alerts_show_the_total(page, api):
         api("POST", "/api/events?key=one-partition", {"fare": fare})
     expect(page.locator(f"{NEW} td:has(.pill)")).to_contain_text(", total 0.35")
     expect(entry).to_contain_text("1 without a key or an amount")
+    page.locator("#notifications tr", has_text="total 0.35").click()
+    expect(page.locator("#explanation")).to_contain_text("Alert firing, total 0.35")
 
 
 def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_status_and_key(page, api, live):

@@ -23,8 +23,9 @@ export async function showExplanation(panel, body, signal, notified, alert) {
   }
 }
 
-function describeAlert({ status, key, reference, incident }, remark) {
-  const details = [`Alert ${status} ${formatKey(key)}`.trim(), reference && `was ${formatKey(reference)}`, incident && `incident ${incident}`];
+function describeAlert({ status, key, reference, total, incident }, remark) {
+  const detail = reference ? `was ${formatKey(reference)}` : total && `total ${JSON.stringify(total)}`;
+  const details = [`Alert ${status} ${formatKey(key)}`.trim(), detail, incident && `incident ${incident}`];
   return element("p.notice", `${details.filter(Boolean).join(", ")}. ${remark}`);
 }
 
