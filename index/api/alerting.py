@@ -14,7 +14,7 @@ from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.batch import AlertEvents
 from tocsin.index.alerts.builder import BatchBuilder, event_columns
 from tocsin.index.alerts.changes import ChangeTracker
-from tocsin.index.alerts.definitions import Definition
+from tocsin.index.alerts.definitions import Definition, compile_policy
 from tocsin.index.alerts.firings import STATUSES, Firings, format_incident
 from tocsin.index.alerts.matching import KEY, ROLE, PolicyMatches, match_policies
 from tocsin.index.alerts.state import AlertState, Totals
@@ -157,7 +157,8 @@ class MatcherAlerts:
         if (after := self.state.totals) != before:
             late, unrelated, ignored = self.state.last_ignoring()
             if after.late > before.late:
-                self._warn("late", late, describe_late_events(after.late - before.late, after.late_before))
+                has_window = late is not None and bool(compile_policy(late.policy).options.within)
+                self._warn("late", late, describe_late_events(after.late - before.late, after.late_before, has_window))
             if after.unrelated > before.unrelated:
                 self._warn("unrelated", unrelated, describe_unrelated_ends(after.unrelated - before.unrelated))
             if after.ignored > before.ignored:

@@ -206,7 +206,7 @@ class AlertOracle:
     def warnings(self, id_: str) -> list[str]:
         """Describe a subscription's late and ignored events, and its runs that unrelated events have ended."""
         own = self._subscribers[id_]
-        late = [describe_late_events(own.late, own.late_before)] if own.late else []
+        late = [describe_late_events(own.late, own.late_before, bool(own.policy.within))] if own.late else []
         ignored = [describe_ignored_events(own.ignored)] if own.ignored else []
         return late + ignored + ([describe_unrelated_ends(own.unrelated)] if own.unrelated else [])
 

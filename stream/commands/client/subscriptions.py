@@ -31,6 +31,10 @@ LATE_EVENTS = (
     "the policy has ignored late events; send them in order, or raise job.alert_grace_seconds. If an event had a time "
     "far in the future, change the policy's epoch"
 )
+OLD_EVENTS = (
+    "the policy has ignored late events, which were older than the window of their key; send them sooner. If an event "
+    "had a time far in the future, change the policy's epoch"
+)
 
 
 def subscriptions_list(
@@ -103,7 +107,8 @@ def subscriptions_get(
             if subscription.alert is not None:
                 alerts = client.alert_count(id_) or AlertCount(id_, 0, 0, 0, 0)
                 fields |= msgspec.to_builtins(alerts)
-                for message in (*alerts.warnings(), *[LATE_EVENTS] * bool(alerts.late)):
+                late = OLD_EVENTS if subscription.alert.get("within") else LATE_EVENTS
+                for message in (*alerts.warnings(), *[late] * bool(alerts.late)):
                     print_warning(message)
         except TocsinError as error:
             print_message(f"tocsin: warning: {error}")

@@ -126,6 +126,15 @@ def test_avro_decimals_add_as_written(tmp_path):
     assert [one["alert"]["total"] for one in log.alerts] == [0.31, 2**53 + 1, 2**64 + 1]
 
 
+@pytest.mark.parametrize("policy", [SUM, {"count": 2, "within": "1h", "keep_window": True}])
+def test_the_warning_about_an_event_before_the_window_does_not_advise_a_grace_period(policy):
+    both = Both()
+    both.put("s", {"filter": "true", "alert": policy})
+    with pytest.warns(RuntimeWarning, match="1 late event.*older than the window") as caught:
+        both.notify([{"v": 1}, {"v": 5000}], [100, 0])
+    assert "grace" not in str(caught[0].message) + both.oracle.warnings("s")[0]
+
+
 def test_a_huge_amount_leaves_the_window_without_a_trace():
     both = summing(over=0.3, keep_window=True)
     found = both.matcher.notify([{"v": v} for v in (0.9, 1e300, 0.1, 0.2, 0.01)], map(at, (0, 1, 2, 61, 61)))
