@@ -1,7 +1,8 @@
 """Parses each shape of a predicate once, and validates each distinct predicate once.
 
-Applications generate their filters, so many texts differ only in their literals. Unusual syntax and all errors are left
-to the full parser, which is much slower but reports the cause.
+This serves the filters that are read one at a time: a single one, or one whose shape as a whole is rare. Its predicates
+still differ from earlier ones only in their literals. Unusual syntax and all errors are left to the full parser, which
+is much slower but reports the cause.
 """
 
 from __future__ import annotations
@@ -12,17 +13,17 @@ from typing import Any
 
 from tocsin.schemas.bounded_cache import BoundedCache
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import Expression, Not
+from tocsin.schemas.expression import AtLeast, Element, Expression, Not, Or, Range
 from tocsin.schemas.filters.connectives import Plan, PredicateStep, plan_tree, split_predicates
 from tocsin.schemas.filters.group_weights import multiply_weights
-from tocsin.schemas.filters.parser import find_excess_token
+from tocsin.schemas.filters.parser import find_excess_token, parse_with_conditions
 from tocsin.schemas.filters.printer import TEXT_LIMITS
-from tocsin.schemas.filters.shapes import MARKER, has_unusual_syntax, split_literals
+from tocsin.schemas.filters.shapes import MARKER, has_unusual_syntax, remove_comments, split_literals
 from tocsin.schemas.filters.templates import Template, parse_template
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Mode
-from tocsin.schemas.validation.check import MAX_INNER_DEPTH, ValidatedTree, validate_predicate
+from tocsin.schemas.validation.check import MAX_INNER_DEPTH, ValidatedTree, measure_expression, validate_predicate
 from tocsin.schemas.validation.common import check_weight
 from tocsin.schemas.validation.cost import CostMeter
 
@@ -58,14 +59,17 @@ class FilterCache:
         """
         if len(text) > self._limits.filter_tokens and not self._is_short_enough(text):
             return None
-        if has_unusual_syntax(text):
+        if has_unusual_syntax(text) and has_unusual_syntax(text := remove_comments(text)):
             return None
-        predicates, outline = split_predicates(text)
-        shape, factors = split_literals(outline) if "^" in outline else (outline, ())
-        try:
-            return self._run(self._plans.get(shape) or self._add_plan(shape), predicates, factors)
-        except (ValidationError, ValueError):
-            return None
+        for has_operands in (False, True):
+            predicates, outline = split_predicates(text, has_operands)
+            shape, factors = split_literals(outline) if "^" in outline else (outline, ())
+            if plan := self._plans.get(shape) or self._add_plan(shape):
+                try:
+                    return self._run(plan, predicates, factors)
+                except (ValidationError, ValueError):
+                    break
+        return None
 
     def _is_short_enough(self, text: str) -> bool:
         """Return whether a text is within the limit on tokens. A quick bound spares counting those of long lists."""
@@ -104,13 +108,33 @@ class FilterCache:
         is_valid = meter is None and leaves <= self._limits.leaves and is_shallow
         return operands[0], magnitude if is_valid else None
 
-    def _add_plan(self, shape: str) -> Plan:
+    def _add_plan(self, shape: str) -> Plan | None:
         plan = plan_tree(shape)
         if plan is None or plan.depth + _PREDICATE_DEPTH >= TEXT_LIMITS.depth:
-            raise ValueError("unusual connectives")
+            return None
         return self._plans.put(shape, plan, len(plan.steps) + _entries(len(shape)))
 
     def _add_predicate(self, text: str) -> ValidatedTree:
+        try:
+            known = validate_predicate(self._bind_template(text), self._limits, self._mode)
+        except ValidationError as error:
+            if error.code != "range.inverted" or self._mode != "all":
+                raise
+            known = self._parse_wrapped_range(text)
+        return self._predicates.put(text, known, _entries(len(text)))
+
+    def _parse_wrapped_range(self, text: str) -> ValidatedTree:
+        """Parse a predicate with a range across midnight, which becomes two ranges. No template can do that."""
+        with (meter := CostMeter(self._limits)):
+            tree, conditions = parse_with_conditions(text, "all")
+            inner = tree.arg if isinstance(tree, Not) else tree
+            is_range = len(conditions) == 1 and isinstance(inner, Or) and {*map(type, inner.args)} == {Range}
+            if not is_range and not isinstance(inner, Element | AtLeast):
+                raise ValueError("not a single predicate")
+            leaves, magnitude = measure_expression(tree, self._limits)
+        return ValidatedTree(tree, leaves, magnitude, meter.upper_bound)
+
+    def _bind_template(self, text: str) -> Expression:
         shape, literals = split_literals(text)
         fixed = self._fixed.get(shape, ())
         if fixed is None:
@@ -120,11 +144,12 @@ class FilterCache:
         template = self._templates.get((shape, *[literals[place] for place in fixed]) if fixed else (shape,))
         if template is None:
             template = self._add_template(shape, literals)
-        known = validate_predicate(template.bind(literals), self._limits, self._mode)
-        return self._predicates.put(text, known, _entries(len(text)))
+        return template.bind(literals)
 
     def _add_weighted(self, key: tuple[str, str], predicate: Expression) -> ValidatedTree:
         check_weight(factor := float(key[1]), "")
+        if isinstance(getattr(predicate, "arg", predicate), Or):
+            raise ValueError("the parser weights the two parts of a range across midnight")
         weighted = multiply_weights(predicate, factor, self._mode)
         if factor and weighted is predicate:
             raise ValueError("the parser decides whether the group has a predicate that scores")
@@ -153,7 +178,7 @@ def _unlimited_cache(analyser: str) -> FilterCache:
 
 def try_parse_cached(text: str) -> Expression | None:
     """Parse a filter made of predicates, "and", "or", "not" and parentheses; return None for any other text."""
-    _, outline = split_predicates(text)
+    _, outline = split_predicates(remove_comments(text))
     if "^" in outline:
         return None  # the meaning of a group's weight depends on the mode
     parsed = _unlimited_cache(analyser()).parse(text)

@@ -6,6 +6,7 @@ The split is tentative. It holds only if the outline has a plan and each predica
 from __future__ import annotations
 
 import re
+from functools import cache
 from typing import NamedTuple, TypeAlias
 
 from tocsin.schemas.expression import And, Not, Or
@@ -31,11 +32,9 @@ _SYMBOLS = r"""[^\s\w.()'"`]++"""
 _PIECE = rf"{_QUOTED}|{_parenthesised(_MAX_PARENTHESES)}|{_SYMBOLS}|{_WORD}"
 _BETWEEN = rf"(?i:between){_END}(?>\s*+(?:{_PIECE}))*+(?:\s*+(?i:and){_END})?"
 _PREDICATE = rf"(?>\s*+(?:{_BETWEEN}|{_PIECE}))++"
-_CONNECTIVE = rf"\(|\)(?:\s*+\^\s*+{NUMBER}{_END})?|(?i:and|or|not){_END}"
-_CONNECTIVES = rf"(?>\s*+(?:{_CONNECTIVE}))*+\s*+"
+_OPERAND = rf"{_parenthesised(_MAX_PARENTHESES)}\s*+(?![)^]|(?i:and|or){_END}|\Z)"
+"""Parentheses that begin a predicate, as in ``(a + b) * 2 > 5``. What follows them could not follow a group."""
 
-_match_opening = re.compile(_CONNECTIVES).match
-_split_operands = re.compile(rf"({_PREDICATE}|.+)({_CONNECTIVES})", re.DOTALL).split  # ".+" after an unclosed quote
 _find_tokens = re.compile(rf"\)\s*+\^\s*+{MARKER.pattern}|\w++|\S").findall
 
 
@@ -63,11 +62,23 @@ class Plan(NamedTuple):
     depth: int
 
 
-def split_predicates(text: str) -> tuple[list[str], str]:
-    """Return the predicates of a filter, and its *outline*: the text with a question mark in place of each."""
-    opening = _match_opening(text)
+@cache
+def _compile_splitter(has_operands: bool) -> tuple[re.Pattern[str], re.Pattern[str]]:
+    """Return the patterns for the connectives before the first predicate, and for a predicate with those after it."""
+    group = rf"(?!{_OPERAND})\(" if has_operands else r"\("
+    connectives = rf"(?>\s*+(?:{group}|\)(?:\s*+\^\s*+{NUMBER}{_END})?|(?i:and|or|not){_END}))*+\s*+"
+    return re.compile(connectives), re.compile(rf"({_PREDICATE}|.+)({connectives})", re.DOTALL)  # ".+": unclosed quote
+
+
+def split_predicates(text: str, has_operands: bool = False) -> tuple[list[str], str]:
+    """Return the predicates of a filter, and its *outline*: the text with a question mark in place of each.
+
+    With ``has_operands``, a predicate may begin with a parenthesis. To tell that, each group is scanned once more.
+    """
+    connectives, operands = _compile_splitter(has_operands)
+    opening = connectives.match(text)
     assert opening is not None, "it can be empty"
-    parts = _split_operands(text[opening.end() :])  # every third is empty, because the matches leave no gaps
+    parts = operands.split(text[opening.end() :])  # every third is empty, because the matches leave no gaps
     return parts[1::3], "?".join((opening[0], *parts[2::3]))
 
 

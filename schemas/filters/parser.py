@@ -83,12 +83,15 @@ def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens, mode: Mo
     return apply_group_weights(tree, mode) if "^" in text else tree
 
 
-def parse_with_conditions(text: str) -> tuple[Expression, list[Condition]]:
-    """Parse a text of any length. Return its tree, and the condition of each leaf that has no nested expression."""
+def parse_with_conditions(text: str, mode: Mode = "relaxed") -> tuple[Expression, list[Condition]]:
+    """Parse a text of any length. Return its tree, and the condition of each leaf that has no nested expression.
+
+    In the default mode, no range becomes two leaves.
+    """
     conditions: list[Condition] = []
     token = _CONDITIONS.set(conditions)
     try:
-        return parse_filter(text, len(text), "relaxed"), conditions  # in this mode, no range becomes two leaves
+        return parse_filter(text, len(text), mode), conditions
     finally:
         _CONDITIONS.reset(token)
 

@@ -34,6 +34,19 @@ MARKER = re.compile("[\x01-\x05]")
 
 _UNUSUAL = re.compile(r";|--|/\*")
 
+_COMMENT = r"--[^\n]*+|/\*[^*]*+\*++(?:[^/*][^*]*+\*++)*+/"
+_QUOTED_OR_COMMENT = re.compile(
+    rf"({_STRING}|{_NAME}|['\"`].*)|(?>{_COMMENT})(?!\s*+(?i:km|mi?)\b)|(--.*|/\*.*)", re.DOTALL
+)
+"""A comment before a unit stays, because a distance may contain spaces but no comment. So does all that follows it."""
+
+
+def remove_comments(text: str) -> str:
+    """Return an equivalent filter without a final semicolon, and with a space for each comment that can be one."""
+    if "--" in text or "/*" in text:
+        text = _QUOTED_OR_COMMENT.sub(lambda found: found[1] or found[2] or " ", text)
+    return text.rstrip().removesuffix(";") if ";" in text else text
+
 
 def has_unusual_syntax(text: str) -> bool:
     """Return whether a filter has a semicolon or a comment, which can contain quotes and connectives."""

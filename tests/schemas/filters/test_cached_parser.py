@@ -22,7 +22,7 @@ PREDICATES = (
     "a = 'x'", "a = 'it''s and ( or'", "b between 1 and 3", "b BETWEEN 1 AND 3", "c in ('y', 'z')", "not c in ('y')",
     "c not in ('y', 'and')", "d exists", "(a) = 'x'", "(b + 1) * 2 > 3", "all(d exists, b = 1)", "true", "a = 'x' ^0.5",
     "e has any ('p', 'q')", "\"and\" = 1", "length(a) > 3", "1 < b <= 4", "b", "a = 'x", "not (b = 1)", "-- or\nb = 1",
-    "between = 1", "a mod 2 = 1", "a = ';'", "d exists;",
+    "between = 1", "a mod 2 = 1", "a = ';'", "d exists;", "/* ' */ b = 1 /**/", "((b)) not in (1)",
 )  # fmt: skip
 TEXTS = st.recursive(
     st.sampled_from(PREDICATES),
@@ -46,7 +46,7 @@ def test_the_fast_path_agrees_with_the_parser(text: str) -> None:
 PIECES = (
     "a", "b", "a.b", "and", "or", "AND", "not", "between", "in", "exists", "true", "time", "is null", "mod",
     "1", "1.", ".5", "1e5", "1e", "0x", "-", "'x'", "'", "=", "!=", "<", "^", "(", ")", ",", ".", "&&", "|", "_", "é",
-    "@", "?", "*", "\"", "`", "||", "!", ")^2",
+    "@", "?", "*", "\"", "`", "||", "!", ")^2", "--", "/*", "*/", ";", "+",
     " ", " ", "\n", " a = 1", " b = 'x'", " and ", " or ", "a=1", "c in ('y')", "²", "\x1c", "\u200b",
 )  # fmt: skip
 
@@ -92,6 +92,9 @@ def test_the_fast_path_gives_up_in_linear_time(start: str, piece: str) -> None:
         "(a = 'x')",
         "a = 1 OR d exists",
         "not not b = 1",
+        "a = 1 /* it's */ or b = '--' /* ' */;",
+        "a = 1 -- or b = 1",
+        "(a + b) * 2 > 3 and ((a) = 1 or not ((a - 1) / 2) in (1, 2))",
         "not not not b = 1",
         "any a where (b in (')', '(') or `)` = 1) and \"or\" = 1 ",
         "not a = 1 and NOT(b = 2 or not c not in (1)) or d exists",
@@ -114,13 +117,15 @@ def test_plain_predicates_and_connectives_take_the_fast_path(text: str) -> None:
         "a = 1 not b = 1",
         "(a = 1) b = 1",
         "1=@or a=1",
-        "a = 1 /* it's */ or b = 1 /* ' */",
+        "p within 5 /* no unit yet */ km of (1, 2)",
+        "p within 5 -- no unit yet\n KM of (1, 2)",
+        "a = 1 /* or b = 1",
+        "a = 1;;",
         "a = 1 (b = 1",
         "a = 1) or (b = 1",
         "a = 1 and b = 'x or c = 1",
         "a = 'x' b = 1",
         "(a = 'x'",
-        "a = 1 -- or b = 1",
         "(a between 1 && 5) and",
         "a between 1 && 5 or and b = 1",
     ],

@@ -46,10 +46,11 @@ def test_in_a_partial_mode_a_groups_weight_applies_to_every_predicate(read):
     )
 
 
-def test_the_cache_reads_a_groups_weight_and_survives_a_range_that_wraps_around():
+def test_the_cache_reads_a_groups_weight_and_a_range_that_wraps_around():
     cache = FilterCache(DEFAULT_LIMITS, "all")
     assert cache.parse("(a = 1 and b > 2)^0")[1] == 0
-    assert cache.parse("hour(at) between 22 and 2") is None
+    assert format_filter(cache.parse("hour(at) between 22 and 2")[0]) == "hour(at) >= 22 or hour(at) <= 2"
+    assert cache.parse("a = 1 and true || hour(at) between 22 and 2") is None
     assert cache.parse("hour(at) between 2 and 22") is not None
 
 
