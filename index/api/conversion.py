@@ -8,7 +8,6 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
-from itertools import islice
 from time import time_ns
 from typing import Any
 
@@ -16,12 +15,9 @@ import msgspec
 
 from tocsin.index.api.python_values import ENCODING_ERRORS, locate_failure, normalise, to_json_value
 from tocsin.index.api.results import Explanation, Match, PredicateResult, Subscription
-from tocsin.index.api.subscription_records import iterate_subscriptions
-from tocsin.index.api.tables import Table, is_table
-from tocsin.index.columns.gc_pause import no_garbage_collection
+from tocsin.index.api.tables import Table
 from tocsin.index.explain import explanation
 from tocsin.index.explain.place import Place, place_in
-from tocsin.index.jit.locks import delay_fork
 from tocsin.index.lint.analysis import lint_subscription
 from tocsin.index.reference import ranking as reference
 from tocsin.index.reference.oracle import as_score
@@ -53,52 +49,38 @@ SubscriptionInputs = (
 
 Seed = int | str
 
-_VALIDATED_AT_ONCE = 1000
-"""The garbage collector runs once for this many subscriptions. Otherwise it would rescan the earlier ones often."""
-
 
 def to_subscription_record(given: SubscriptionInput, limits: Limits) -> records.Subscription:
     """Parse and validate a subscription."""
+    id_, body = to_pair(given)
+    decode_id(to_utf8(check_id_type(id_)), limits)
+    return lint_subscription(id_, to_body_text(body), limits, lambda message: _warn(id_, message))
+
+
+def to_pair(given: SubscriptionInput) -> tuple[str, Any]:
+    """Return the id and the body of a subscription. Neither has been validated."""
     if isinstance(given, Subscription):
         members = msgspec.structs.asdict(given)
-        given = members.pop("id"), members
+        return members.pop("id"), members
     if not isinstance(given, tuple | list) or len(given) != 2:
         raise TypeError(f"expected a tocsin.Subscription or an (id, filter) pair, not {given!r:.60}")
-    id_, body = given
-    decode_id(to_utf8(check_id_type(id_)), limits)
-    text = to_subscription_text({"filter": body} if isinstance(body, str) else body)
-    return lint_subscription(id_, text, limits, lambda message: _warn(id_, message))
+    return given
 
 
-def validate_all(
-    subscriptions: SubscriptionInputs, validate: Callable[[SubscriptionInput], records.Subscription]
-) -> list[records.Subscription]:
-    """Validate each subscription, and warn of repeated ids. The message of an error names its id."""
-
-    def validate_named(given: SubscriptionInput) -> records.Subscription:
-        try:
-            return validate(given)
-        except ValidationError as error:
-            id_ = given.id if isinstance(given, Subscription) else given[0]
-            raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
-
-    remaining = iter(iterate_subscriptions(subscriptions))
-    valid: list[records.Subscription] = []
-    if not isinstance(subscriptions, dict | list | tuple) and not is_table(subscriptions):
-        valid += map(validate_named, remaining)  # no reading ahead: a generator can reuse one object for its items
-    while some := list(islice(remaining, _VALIDATED_AT_ONCE)):
-        with delay_fork(), no_garbage_collection():
-            valid += map(validate_named, some)
-    warn_of_repeated_ids([subscription.id for subscription in valid])
-    return valid
+def to_body_text(body: str | Mapping[str, Any] | msgspec.Raw) -> bytes:
+    """Return the JSON record for a filter, for the fields of a record, or for a record that is encoded already."""
+    if isinstance(body, msgspec.Raw):
+        return bytes(body)
+    return to_subscription_text({"filter": body} if isinstance(body, str) else body)
 
 
-def warn_of_repeated_ids(ids: Sequence[str]) -> None:
-    """Issue one warning if any id occurs twice."""
-    if len(set(ids)) < len(ids):
+def warn_of_repeated_ids(ids: Sequence[str]) -> bool:
+    """Issue one warning if any id occurs twice, and return whether one does."""
+    if is_repeated := len(set(ids)) < len(ids):
         first, *others = (id_ for id_, count in Counter(ids).items() if count > 1)
         also = f", as are {len(others):,} more" if others else ""
         _warn(first, f"this id is repeated{also}, and only its last subscription is kept; give each its own id")
+    return is_repeated
 
 
 def to_subscription_text(fields: Mapping[str, Any]) -> bytes:

@@ -7,6 +7,8 @@ from collections.abc import Iterable, MutableSequence, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+import numpy as np
+
 from tocsin.index.api.background_merge import BackgroundMerge
 from tocsin.index.api.listing import Selection, has_label, list_subscriptions
 from tocsin.index.api.memory_segments import build_segments, decode_live, delete_ids, open_segments
@@ -14,10 +16,14 @@ from tocsin.index.api.merge_scheduler import MergeScheduler
 from tocsin.index.api.tail import DirectEvaluation
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine, SelectiveEngine
+from tocsin.index.indexing.merge_policy import MERGED_LIMIT
 from tocsin.index.jit.compilation import await_kernels, poll_kernels
+from tocsin.index.loading.tables import join_tables
 from tocsin.index.search.deferred import DeferredMatcher
 from tocsin.index.search.reader import LiveSegment, Snapshot
-from tocsin.index.segments.building import BuildOptions, BuildRejection, find_build_error
+from tocsin.index.segments.building import BuildOptions, BuildRejection, EngineFailure, find_build_error
+from tocsin.index.segments.segment import Segment
+from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.codecs.wire_subscription import run_end_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
@@ -123,6 +129,25 @@ class MemoryIndex:
         self.settled = self._with_tail = self._unindexed_policies = None
         self._tail.update(latest)
 
+    def put_tables(self, bound: Sequence[StoredSubscriptions], alone: Sequence[Subscription]) -> bool:
+        """Index compiled subscriptions and others with distinct ids at once, after the tail.
+
+        Return False, and add none of them, if the engine fails. `put` then lets a snapshot reject the culprits.
+        """
+        failures: list[Rejection | str] = []
+        options = BuildOptions(warn=failures.append)
+        tables = join_tables(self.engine, bound, alone, options)
+        try:
+            self.snapshot()
+            segments = [Segment.of_rows(self.engine, part, options) for one in tables for part in _split_table(one)]
+        except (BuildRejection, EngineFailure):
+            return False
+        ids = ByteRows.concatenate([table.ids for table in tables])
+        self.settled = self._with_tail = self._unindexed_policies = None
+        self._snapshot = self._successor(ids, open_segments(self.engine, segments), failures)
+        self.failures += failures
+        return True
+
     def remove(self, id_: str) -> bool:
         """Remove a subscription and return whether it existed."""
         if self.get(id_) is None:
@@ -204,9 +229,9 @@ class MemoryIndex:
         self.failures += failures
         return with_tail
 
-    def _successor(self, changed: Iterable[str], added: list[LiveSegment], failures: Failures) -> Snapshot:
+    def _successor(self, changed: Iterable[str] | ByteRows, added: list[LiveSegment], failures: Failures) -> Snapshot:
         """Return the next version: without the changed ids in older segments, with new ones, and after merges."""
-        ids = ByteRows.of([id_.encode() for id_ in changed])
+        ids = changed if isinstance(changed, ByteRows) else ByteRows.of([id_.encode() for id_ in changed])
         segments = [*(delete_ids(live, ids) for live in self._snapshot.segments), *added]
         return Snapshot(self._snapshot.version + 1, self._merges.advance(segments, failures.append), {})
 
@@ -243,6 +268,12 @@ class MemoryIndex:
 def live_subscriptions(live: LiveSegment) -> list[Subscription]:
     """Return the subscriptions of a segment that are not deleted."""
     return decode_live(live.segment, live.dead)
+
+
+def _split_table(table: StoredSubscriptions) -> Iterable[StoredSubscriptions]:
+    if len(table) <= MERGED_LIMIT:
+        return [table]
+    return map(table.take, np.array_split(np.arange(len(table)), -(-len(table) // MERGED_LIMIT)))
 
 
 def _open(live: LiveSegment) -> LiveSegment:

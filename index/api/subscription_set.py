@@ -18,9 +18,11 @@ from tocsin.index.api.listing import Selection
 from tocsin.index.api.memory_index import MemoryIndex, Rejection
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Subscription
+from tocsin.index.api.subscription_batch import SubscriptionBatch
 from tocsin.index.engines import engine_named
 from tocsin.index.jit.compilation import await_kernels
 from tocsin.index.jit.locks import delay_fork
+from tocsin.index.loading.loader import Loader
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.storage.directory import AnyPath
 from tocsin.schemas import records
@@ -138,9 +140,14 @@ class SubscriptionSet:
             A subscription is invalid; the message names its id.
         """
         self._check_writable()
-        valid = conversion.validate_all(subscriptions, self._validate)
         with delay_fork(), self._lock:
-            self._index.put(valid)
+            loader = Loader(self._index.engine, self._limits, lints=True) if self._index.poll_kernels() else None
+        batch = SubscriptionBatch.read(subscriptions, loader, self._validate)
+        with delay_fork(), self._lock:
+            is_indexed = batch.has_bound_rows and self._index.put_tables(*batch.latest())
+            valid = batch.subscriptions() if not is_indexed or len(self._alerts.state) else []
+            if not is_indexed:
+                self._index.put(valid)
             self._alerts.note_replaced(valid)
 
     def remove(self, id: str) -> bool:

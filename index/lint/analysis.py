@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 import msgspec
@@ -11,10 +12,12 @@ from tocsin.index.lint.constants import describe_constant, describe_excluded
 from tocsin.index.lint.cycles import find_split_ranges
 from tocsin.index.lint.leaf_mistakes import has_only_ordinary_leaves, is_ordinary, review_leaf
 from tocsin.index.lint.leaves import signed_leaves
+from tocsin.index.lint.patterns import is_topic_name
 from tocsin.index.lint.sql_spellings import find_sql_spellings, may_have_sql_spellings
+from tocsin.index.lint.witnesses import may_be_constant
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.wire_subscription import Warn, until_subscription
-from tocsin.schemas.expression import Expression
+from tocsin.schemas.expression import And, Expression
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS
@@ -41,16 +44,36 @@ def lint_subscription(
     """Decode a JSON subscription like `decode_subscription`, and pass each of its likely mistakes to ``warn``."""
     subscription = decode_subscription(id_, value, limits, warn)
     if warn is not None:
-        for message in _find_mistakes(subscription, value):
+        for message in find_mistakes(subscription, value):
             warn(message)
     return subscription
 
 
-def _find_mistakes(subscription: Subscription, value: bytes) -> list[str]:
+def depends_on_values(subscription: Subscription, value: bytes, varying: Iterable[object]) -> bool:
+    """Return False only if `find_mistakes` gives the same result for any other values in the ``varying`` leaves."""
+    source, leaves = _read_source(value), {id(leaf): leaf for leaf in varying}
+    attributes = [getattr(leaf, "attribute", "") for leaf in leaves.values()]
+    expression, scope = subscription.expression, subscription.scope
+    trees = [] if scope is None else [scope]
+    if subscription.mode == "all":
+        trees += [expression] if scope is None else [expression, And((scope, expression))]
+    return (
+        any(not isinstance(attribute, str) or is_topic_name(attribute) for attribute in attributes)
+        or any(may_have_sql_spellings(text) for text in (source.filter, source.scope) if text is not None)
+        or any(may_be_constant(tree, leaves) for tree in trees)
+    )
+
+
+def _read_source(value: bytes) -> _Source:
     try:
-        source = _decode_source(value)
+        return _decode_source(value)
     except RecursionError:  # only a tree is this deep
-        source = _Source()
+        return _Source()
+
+
+def find_mistakes(subscription: Subscription, value: bytes) -> list[str]:
+    """Return the likely mistakes of a subscription and its JSON record, other than those that decoding reports."""
+    source = _read_source(value)
     expression, scope = subscription.expression, subscription.scope
     if source.filter is None and not source.event_pattern == source.bool_query == _NULL:
         # An importer writes what the other system means, and has its own warnings.

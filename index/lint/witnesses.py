@@ -6,7 +6,7 @@ other, there is an event with that result: an attribute can have one value for e
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from typing import Any, Final
 
 from tocsin.index.lint.leaf_mistakes import may_be_constant_leaf, review_leaf
@@ -36,16 +36,19 @@ _TWO_SIDED: Final = frozenset({Within, EqualsSet})
 """These leaves both require and forbid values, as the strong ``not in`` does."""
 
 
-def may_be_constant(expression: Expression) -> bool:
-    """Return False only if some event matches a filter and some event does not."""
+def may_be_constant(expression: Expression, varying: Container[int] = ()) -> bool:
+    """Return False only if some event matches a filter and some event does not.
+
+    ``varying`` has the identities of leaves on plain attributes. The proof must hold for any other values of these.
+    """
     args: Any = expression.args if type(expression) is And or type(expression) is Or else (expression,)
     for arg in args:  # a leaf on a plain attribute can be false, which decides an AND, and true, which decides an OR
         if type(arg) not in _CONNECTIVES and type(arg.attribute) is str:
-            return len(args) > 1 and _may_never_be(args, type(expression) is And)
-    return _may_never_be((expression,), True) or _may_never_be((expression,), False)
+            return len(args) > 1 and _may_never_be(args, type(expression) is And, varying)
+    return _may_never_be((expression,), True, varying) or _may_never_be((expression,), False, varying)
 
 
-def _may_never_be(expressions: Sequence[Expression], result: bool) -> bool:
+def _may_never_be(expressions: Sequence[Expression], result: bool, varying: Container[int]) -> bool:
     """Return False only if some event gives all of these expressions this result."""
     requiring: dict[str, list[Any]] = {}
     forbidding: dict[str, list[Any]] = {}
@@ -70,8 +73,8 @@ def _may_never_be(expressions: Sequence[Expression], result: bool) -> bool:
                 side.setdefault(name, []).append(node)
     if two_sided and len({*two_sided}.difference(requiring, forbidding)) < len(two_sided):
         return True
-    for name, leaves in forbidding.items():  # noqa: SIM110 - a generator costs more than the usual loop
-        if name in requiring and _may_clash(requiring[name], leaves):
+    for name, leaves in forbidding.items():
+        if name in requiring and _may_clash(requiring[name], leaves, varying):
             return True
     return False
 
@@ -90,18 +93,18 @@ def _choose(node: Any, wanted: bool) -> Any:
     return node.args[:1] or None
 
 
-def _may_clash(requiring: list[Any], forbidding: list[Any]) -> bool:
+def _may_clash(requiring: list[Any], forbidding: list[Any], varying: Container[int]) -> bool:
     """Return False if the leaves on one attribute forbid only texts and values that are no part of a required one."""
     required: list[Value] = []
     forbidden: list[Value] = []
     for leaves, literals in ((requiring, required), (forbidding, forbidden)):
         for leaf in leaves:
-            if (own := _literals(leaf, leaves is requiring)) is None:
+            if id(leaf) in varying or (own := _literals(leaf, leaves is requiring)) is None:
                 return True
             literals += own
     texts = "\n".join([value for value in required if type(value) is str]).casefold()
     others = set(required)
-    for value in forbidden:  # noqa: SIM110 - as above
+    for value in forbidden:  # noqa: SIM110 - a generator costs more than the usual loop
         if value.casefold() in texts if type(value) is str else value in others:
             return True
     return False

@@ -19,9 +19,14 @@ _PADDED: Final = re.compile(r"(?<![\w.^])(?<![0-9.][eE][+-])0[0-9]++(?![\w.])")
 _SPACED: Final = re.compile(r",\s")
 
 
+def may_have_number_mistakes(text: str) -> bool:
+    """Return False, quickly, for most texts in which `find_number_mistakes` finds nothing."""
+    return _SUSPECT.search(text) is not None
+
+
 def find_number_mistakes(text: str, expression: Expression) -> Iterator[str]:
     """Yield a message for the first thousands separator, or else for the first leading zero, of a valid filter."""
-    if not _SUSPECT.search(text):
+    if not may_have_number_mistakes(text):
         return
     code = _NOT_CODE.sub("''", text)
     if (number := next(_grouped_numbers(code), None)) is not None:

@@ -132,9 +132,9 @@ def check_expression(expression: Expression, limits: Limits = DEFAULT_LIMITS, pa
     _check_tree(expression, limits, path, None)
 
 
-def measure_expression(expression: Expression, limits: Limits) -> tuple[int, float]:
-    """Validate a tree for mode ``all``; return the number of its leaves and the sum of its weight magnitudes."""
-    return _check_tree(expression, limits, "$", "all")
+def measure_expression(expression: Expression, limits: Limits, mode: Mode = "all") -> tuple[int, float]:
+    """Validate the leaves of a tree; return their number and the sum of their weight magnitudes."""
+    return _check_tree(expression, limits, "$", mode)
 
 
 def validate_predicate(predicate: Expression, limits: Limits, mode: Mode) -> ValidatedTree:

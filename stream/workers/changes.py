@@ -6,13 +6,18 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import islice
 
+import numpy as np
+import numpy.typing as npt
 import pyarrow as pa
 
+from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.segments.digests import digests_of
 from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
+from tocsin.stream.common.arrow_columns import distinct_rows
 from tocsin.stream.workers import pieces, rows
+from tocsin.stream.workers.bound_writes import BoundWrites, encode_entries
 from tocsin.stream.workers.entries import Entry, encode_entry, merge, supersedes
 from tocsin.stream.workers.rows import Kind
 
@@ -34,6 +39,8 @@ class Changes:
         The subscription of each id's latest write; None for a tombstone.
     repeated
         All records of the ids that have several, because a failed build brings an earlier write into effect.
+    bound
+        The writes that were loaded in columns. After `settle`, their ids are distinct and have no other record.
     batches
         The task's input, for the dead letters of failed builds.
     """
@@ -41,6 +48,7 @@ class Changes:
     entries: dict[str, Entry] = field(default_factory=dict)
     latest: dict[str, Subscription | None] = field(default_factory=dict)
     repeated: dict[str, list[tuple[Entry, Subscription | None]]] = field(default_factory=dict)
+    bound: list[BoundWrites] = field(default_factory=list)
     batches: list[pa.RecordBatch] = field(default_factory=list)
     counts: rows.Counts = field(default_factory=rows.Counts)
     partition: int = -1
@@ -54,6 +62,26 @@ class Changes:
         if entry.partition >= 0 and (old is None or supersedes(entry, old)):
             self.latest[id_] = subscription
         self.entries[id_] = entry if old is None else merge(old, entry)
+
+    def settle(self) -> None:
+        """Move the bound writes of the ids that have several records to `entries`, where the latest one wins."""
+        if not self.bound:
+            return
+        alone = ByteRows.of([id_.encode() for id_ in self.entries])
+        _, codes = distinct_rows(ByteRows.concatenate([*(one.stored.ids for one in self.bound), alone]))
+        self.unbind(np.bincount(codes)[codes] > 1)
+
+    def unbind(self, is_chosen: npt.NDArray[np.bool_] | None = None) -> None:
+        """Move some of the bound writes, by default all, to `entries`."""
+        bound, self.bound, start = self.bound, [], 0
+        for writes in bound:
+            count = len(writes.stored)
+            chosen = np.ones(count, np.bool_) if is_chosen is None else is_chosen[start : start + count]
+            start += count
+            if not chosen.all():
+                self.bound.append(writes.take(np.flatnonzero(~chosen)) if chosen.any() else writes)
+            for entry, subscription in writes.take(np.flatnonzero(chosen)).decode() if chosen.any() else ():
+                self.add(subscription.id, entry, subscription)
 
     def reject(
         self, id_: str, error: ValidationError, find_error: Callable[[Subscription], ValidationError | None]
@@ -74,7 +102,8 @@ class Changes:
         return errors
 
     def as_rows(self, advance: Callable[[], None]) -> Iterator[pa.RecordBatch]:
-        """Yield the entries with their records, in pieces of bounded size. ``advance`` is called for each entry."""
+        """Yield the entries with their records, in pieces of bounded size. ``advance`` is called at each step."""
+        yield from encode_entries(self.bound, advance)
         keys, values, size = list[bytes](), list[bytes](), 0
         for key, value in self._encode_entries():
             advance()

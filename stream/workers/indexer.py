@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import groupby, pairwise
 from typing import Any, cast
 
@@ -15,9 +16,12 @@ from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.contract.engine import Engine, SelectiveEngine
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import SegmentInfo, write_segment
+from tocsin.index.loading.loader import Loader
+from tocsin.index.loading.tables import join_tables
 from tocsin.index.segments.building import IN_EFFECT, BuildOptions, BuildRejection, find_build_error
-from tocsin.index.segments.segment import split_by_policy
+from tocsin.index.segments.segment import split_by_policy, write_stored
 from tocsin.index.segments.shards import shard_numbers
+from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.codecs.json_codec import decode_id
 from tocsin.schemas.codecs.wire_subscription import UNSET_END_WARNING, has_unset_end
 from tocsin.schemas.errors import TocsinError, ValidationError
@@ -30,6 +34,7 @@ from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.common.wording import note_previous_version
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.workers import rows, spool
+from tocsin.stream.workers.bound_writes import bind_batch
 from tocsin.stream.workers.changes import Changes, Position
 from tocsin.stream.workers.decoding import Decoding, subscription_decoder
 from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, write_entry
@@ -127,11 +132,44 @@ def index_together(task: IndexTask, batch: pa.RecordBatch) -> Iterator[pa.Record
 
 
 def write_shards(
-    task: IndexTask, partition: int, latest: Mapping[str, Subscription | None], options: BuildOptions = IN_EFFECT
+    task: IndexTask,
+    partition: int,
+    latest: Mapping[str, Subscription | None],
+    options: BuildOptions = IN_EFFECT,
+    bound: Sequence[StoredSubscriptions] = (),
 ) -> Iterator[IndexedPartition]:
-    """Write subscriptions that were accepted earlier, by shard. An id that maps to None is to be deleted."""
-    for shard, ids in enumerate(_ids_by_shard(latest, task.shards)):
-        yield from _write_shard(task, partition, shard, {id_: latest[id_] for id_ in ids}, options)
+    """Write subscriptions that were accepted earlier, by shard. An id that maps to None is to be deleted.
+
+    ``bound`` has further subscriptions with other ids, which `tocsin.index.loading` has compiled.
+    """
+    if not bound:
+        for shard, ids in enumerate(_ids_by_shard(latest, task.shards)):
+            yield from _write_shard(task, partition, shard, {id_: latest[id_] for id_ in ids}, options)
+        return
+    engine = engine_named(task.engine)
+    tables = join_tables(engine, bound, list(filter(None, latest.values())), options)
+    numbers = [shard_numbers(table.ids, task.shards) for table in tables]
+    deleted = (id_ for id_, subscription in latest.items() if subscription is None)
+    for shard, removed in enumerate(_ids_by_shard(deleted, task.shards)):
+        segments = [
+            write_stored(task.index, engine, table if task.shards == 1 else table.take(own), None, shard, options)
+            for table, own in zip(tables, (np.flatnonzero(one == shard) for one in numbers), strict=True)
+            if len(own)
+        ]
+        yield from _list_results(partition, segments, removed)
+
+
+def check_accepted(task: IndexTask, engine: Engine, subscription: Subscription) -> None:
+    """Raise `ValidationError` if the job does not take a valid subscription.
+
+    Records that are loaded in columns are checked once for each template and topic. So nothing here may depend on the
+    values of predicates, on labels, on the priority or on the validity period.
+    """
+    check_engine(engine, subscription)
+    check_topic_permitted(subscription, task.output_topics)
+    task.routing.check(subscription)
+    if task.alerts_unavailable and subscription.alert is not None:
+        raise ValidationError("alert.unavailable", task.alerts_unavailable, "$.alert")
 
 
 def check_engine(engine: Engine, subscription: Subscription) -> Subscription:
@@ -148,7 +186,8 @@ def _split_by_partition(batch: pa.RecordBatch) -> list[pa.RecordBatch]:
 
 def _skip_below(start: Offsets, batch: pa.RecordBatch) -> pa.RecordBatch:
     partitions, offsets = (batch.column(name).to_numpy() for name in ("partition", "offset"))
-    is_new = offsets >= np.array([start.get(partition, 0) for partition in partitions.tolist()], np.int64)
+    distinct, codes = np.unique(partitions, return_inverse=True)
+    is_new = offsets >= np.array([start.get(partition, 0) for partition in distinct.tolist()], np.int64)[codes]
     return batch if is_new.all() else batch.filter(is_new)
 
 
@@ -159,11 +198,7 @@ def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.Re
     if not changes.counts.records:
         return
     errors: dict[Position, ValidationError] = {}
-    parts = [
-        part
-        for shard, ids in enumerate(_ids_by_shard(changes.latest, task.shards))
-        for part in _write_accepted(task, shard, ids, changes, errors, progress)
-    ]
+    parts = _write_changes(task, changes, errors, progress)
     yield from spool.spill(task.spool, _report_failed_builds(task, changes, errors))
     for part in parts:
         yield rows.struct_row(Kind.SEGMENT, msgspec.structs.replace(part, atomic=changes.atomic))
@@ -179,6 +214,20 @@ def _warn_of_unset_ends(latest: Mapping[str, Subscription | None]) -> Iterator[p
         others = f" and {len(ids) - 1:,} more" if len(ids) > 1 else ""
         text = f"subscription {min(ids)!r:.80}{others}: {UNSET_END_WARNING}"
         yield rows.record_batch(Kind.WARNING, [None], [text.encode()])
+
+
+def _write_changes(
+    task: IndexTask, changes: Changes, errors: dict[Position, ValidationError], progress: TaskProgress
+) -> list[IndexedPartition]:
+    changes.settle()
+    if bound := [writes.stored for writes in changes.bound]:
+        try:
+            options = BuildOptions(advance=progress.advance)
+            return list(write_shards(task, changes.partition, changes.latest, options, bound))
+        except BuildRejection:
+            changes.unbind()
+    shards = enumerate(_ids_by_shard(changes.latest, task.shards))
+    return [part for shard, ids in shards for part in _write_accepted(task, shard, ids, changes, errors, progress)]
 
 
 def _write_accepted(
@@ -212,6 +261,10 @@ def _write_shard(
     live = [subscription for subscription in latest.values() if subscription is not None]
     removed = [id_ for id_, subscription in latest.items() if subscription is None]
     segments = [write_segment(task.index, engine, group, shard, options) for group in split_by_policy(live)]
+    return _list_results(partition, segments, removed)
+
+
+def _list_results(partition: int, segments: Sequence[SegmentInfo], removed: list[str]) -> list[IndexedPartition]:
     first = IndexedPartition(partition, next(iter(segments), None), removed)
     return [first, *(IndexedPartition(partition, segment, []) for segment in segments[1:])]
 
@@ -244,7 +297,30 @@ def _ids_by_shard(ids: Iterable[str], shards: int) -> list[list[str]]:
 def _read_batch(
     task: IndexTask, batch: pa.RecordBatch, changes: Changes, progress: TaskProgress
 ) -> Iterator[pa.RecordBatch]:
-    """Decode a batch into ``changes`` and yield its dead letters."""
+    """Read a batch into ``changes`` and yield its dead letters."""
+    changes.counts.records += batch.num_rows
+    changes.batches.append(batch)
+    changes.atomic = changes.atomic or bool(BatchHeaders(batch).values_of(ATOMIC_HEADER))
+    changes.partition = int(batch.column("partition").to_numpy().max(initial=changes.partition))
+    loader = Loader(engine_named(task.engine), task.decoding.limits, accepts=partial(_can_bind, task))
+    if task.decoding.format == "json" and loader.is_worthwhile(batch.num_rows):
+        bound, left = bind_batch(loader, task.placing, batch)
+        changes.bound += bound
+        progress.count_record(batch.num_rows - len(left))
+        batch = batch.take(left)
+    yield from _letter_rows(task, _decode_alone(task, batch, changes, progress), changes.counts)
+
+
+def _can_bind(task: IndexTask, subscription: Subscription) -> bool:
+    try:
+        check_accepted(task, engine_named(task.engine), subscription)
+    except ValidationError:
+        return False
+    return not has_unset_end(subscription)
+
+
+def _decode_alone(task: IndexTask, batch: pa.RecordBatch, changes: Changes, progress: TaskProgress) -> list[DeadLetter]:
+    """Decode records one by one into ``changes``, and return their dead letters."""
     decode, engine = subscription_decoder(task.decoding.of_topic(task.topic)), engine_named(task.engine)
     letters: list[DeadLetter] = []
     columns = _columns(batch)
@@ -257,11 +333,8 @@ def _read_batch(
             if value is not None and len(key) > task.decoding.limits.key_bytes:
                 decode_id(key, task.decoding.limits)
             task.placing.check(key, partition)
-            subscription = None if value is None else check_engine(engine, decode(id_, value))
-            check_topic_permitted(subscription, task.output_topics)
-            task.routing.check(subscription)
-            if task.alerts_unavailable and subscription is not None and subscription.alert is not None:
-                raise ValidationError("alert.unavailable", task.alerts_unavailable, "$.alert")
+            if (subscription := None if value is None else decode(id_, value)) is not None:
+                check_accepted(task, engine, subscription)
         except ValidationError as error:
             if id_ is not None or offset >= task.committed.get(partition, 0):
                 message = str(error) if id_ is None else note_previous_version(str(error))
@@ -271,11 +344,7 @@ def _read_batch(
         else:
             changes.add(id_, write_entry(partition, offset, timestamp), subscription)
         progress.count_record()
-    changes.counts.records += batch.num_rows
-    changes.batches.append(batch)
-    changes.atomic = changes.atomic or bool(BatchHeaders(batch).values_of(ATOMIC_HEADER))
-    changes.partition = max(changes.partition, *columns[2], -1)
-    yield from _letter_rows(task, letters, changes.counts)
+    return letters
 
 
 def _columns(batch: pa.RecordBatch) -> list[list[Any]]:

@@ -38,9 +38,9 @@ class TaskProgress:
         self._file: str | None = None
         self._due = time.monotonic() + REPORT_SECONDS
 
-    def count_record(self) -> None:
-        """Count a record that was read."""
-        self._read += 1
+    def count_record(self, count: int = 1) -> None:
+        """Count a record that was read, or several as one step."""
+        self._read += count
         self.advance()
 
     def advance(self, compiled: int = 0) -> None:

@@ -222,7 +222,7 @@ def test_tables_of_unusual_shapes():
             matcher.match(table)
 
 
-def test_a_generator_of_subscriptions_can_reuse_an_object_and_stops_at_the_invalid_one():
+def test_a_generator_of_subscriptions_can_reuse_an_object_and_the_error_names_the_invalid_one():
     def generate(filters):
         for number, body["filter"] in enumerate(filters):
             assert gc.isenabled()
@@ -233,7 +233,7 @@ def test_a_generator_of_subscriptions_can_reuse_an_object_and_stops_at_the_inval
     assert [found.filter for found in matcher.subscriptions()] == ["a = 0", "a = 1"]
     with pytest.raises(ValidationError, match="s1"):
         matcher.add_many(generate(["a = 0", "a =", "a = 2"]))
-    assert body == {"filter": "a ="}
+    assert len(matcher) == 2
 
 
 def test_empty_cells_in_a_table_of_subscriptions_are_omitted_fields():

@@ -1,0 +1,100 @@
+"""Ordinary records are bound in columns, and unusual ones are left over. `tests.fuzz.loading` checks the results."""
+
+import json
+
+import pytest
+
+from benchmarks.workloads.saved_searches import KINDS, SavedSearches
+from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.engines import engine_named
+from tocsin.index.loading import loader
+from tocsin.index.loading.splitting import split_records
+from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.limits import DEFAULT_LIMITS
+
+SHARED = ", ".join(f"'v{number}'" for number in range(40))
+
+
+def bind(bodies, engine="block", **options):
+    """Return the bound rows of each template, after checking their subscriptions."""
+    ids, records = [b"%d" % row for row in range(len(bodies))], [json.dumps(body).encode() for body in bodies]
+    found = list(loader.Loader(engine_named(engine), DEFAULT_LIMITS, **options).bind(*map(ByteRows.of, (ids, records))))
+    for rows, stored, _ in found:
+        assert stored.subscriptions() == [decode_subscription(str(row), records[row]) for row in rows]
+    return [one.rows.tolist() for one in found]
+
+
+def test_a_record_is_split_into_its_shape_and_its_literals():
+    record = (
+        rb"""{"filter":"\"a 1\" = 'it''s' /* '2 */ or b2 > -1.5 or c = 1e5", "mode":"all","labels":{"7":"\u00e9"}}"""
+    )
+    [family] = split_records(ByteRows.of([record]), 1)
+    assert family.shape == record.replace(b"it''s", b"\1").replace(b"1.5", b"\3").replace(rb"\u00e9", b"\1")
+    assert family.columns == [["it''s"], [1.5], ["é"]]
+
+
+def test_records_with_a_marker_or_a_malformed_literal_are_left_out():
+    records = [b'{"a":"x"}', b'{"a":"\1"}', b'{"a":"\xff"}', b"", b'{"a":"\\q"}', b'{"a":"y"}']
+    [family] = split_records(ByteRows.of(records), 1)
+    assert (family.rows.tolist(), family.columns) == ([0, 5], [["x", "y"]])
+
+
+def test_a_record_that_ends_anywhere_is_split_without_reading_past_it():
+    record = rb"""{"filter":"a = '\u00e9''' /* 1 */ or \"b\" = 1.5 -- c\n","x":"\\"}"""
+    for end in range(1, len(record)):
+        assert [family.rows.tolist() for family in split_records(ByteRows.of([record[:end]] * 2), 1)] in ([], [[0, 1]])
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_nearly_all_saved_searches_are_bound(kind):
+    source = SavedSearches()
+    assert sum(map(len, bind([KINDS[kind](source) for _ in range(700)], lints=True))) > 650
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        {"filter": "a = 'x#' and b between 1 and 1#", "priority": "1#.5", "labels": {"user": "u#"}, "topic": "t#"},
+        {"filter": "a in ('x#'^1#, 'y'^0.#5)", "scope": "tenant = 't#'", "not_after": "21#-01-01T00:00:00Z"},
+        {"filter": "t has any ('Größe#', 'w# x') and t has prefix 'p#'", "alert": {"cooldown": "1m"}},
+        {"filter": f"a = 'x#' /* it's */ and b in ({SHARED}) and hour(at) between 22 and 2 and (c + d) * 2 > 1"},
+        {"filter": "a starts with 'x#' or b > 1#^1#", "mode": "relaxed"},
+        {"expression": {"op": "range", "attribute": "at", "type": "time", "ge": "21#-01-01T00:00:00Z"}},
+    ],
+)
+def test_the_values_of_each_row_need_no_further_template(body):
+    text = json.dumps(body).replace('"1#.5"', "1#.5")
+    assert bind([json.loads(text.replace("#", str(row))) for row in range(10, 60)], lints=True) == [list(range(50))]
+
+
+@pytest.mark.parametrize(
+    ("usual", "unusual"),
+    [
+        ("a between 1 and 1#", "a between 9 and 8"),
+        ("a in ('x#', 'y')", "a in ('y', 'y')"),
+        ("a = 'x#'", "a = 'it''s'"),
+        ("t has all ('x#', 'y')", "t has all ('Y', 'y')"),
+        ("t has 'x#'", "t has '#x'"),
+        ("p within 5 km of (#, 2)", "p within 5 km of (91, 2)"),
+        ("a = 'x#' and a != 'y'", "a = 'y' and a != 'y'"),
+        ("a in (1,#)", "a in (1,000)"),
+        ("lower(a) = 'x#'", "lower(a) = 'X'"),
+    ],
+)
+def test_an_unusual_row_is_left_over_even_if_it_is_the_first(usual, unusual):
+    filters = [unusual, *(usual.replace("#", str(number)) for number in range(2, 82)), unusual]
+    assert bind([{"filter": text} for text in filters], lints=True) == [list(range(1, 81))]
+
+
+def test_a_value_that_is_at_no_site_gets_a_template_for_each_of_its_values():
+    bodies = [{"filter": f"a = {row} and b glob '{'xy'[row % 2]}*z'"} for row in range(80)]
+    assert sorted(bind(bodies)) == [list(range(0, 80, 2)), list(range(1, 80, 2))]
+
+
+def test_the_callers_check_sees_each_topic():
+    bodies = [{"filter": f"a = {row}", "topic": f"t{row % 3}"} for row in range(60)]
+    assert bind(bodies, accepts=lambda one: one.topic != "t0") == [[row for row in range(60) if row % 3]]
+
+
+def test_nothing_is_bound_for_an_engine_without_a_compiled_form():
+    assert bind([{"filter": f"a = {row}"} for row in range(60)], "counting") == []
