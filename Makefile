@@ -18,7 +18,7 @@
 #   make faults         inject N=50 faults into a job under load, and count lost, duplicated and wrong notifications
 #   make soak           run a job under subscription churn for MINUTES=10, and report memory, files and errors
 #   make fuzz           fuzz the decoders for MINUTES=10
-#   make fuzz-matching  fuzz the engine, then Matcher and the worker, against the oracle for MINUTES=10 each
+#   make fuzz-matching  fuzz the engine, Matcher and the worker, and loading against the oracle for MINUTES=10 each
 #   make event-ruler    compare 10,000 imported EventBridge patterns with event-ruler (needs a JDK)
 #   make lucene         compare 5,000 imported query strings with Lucene (needs a JDK)
 #   make rsigma         compare 2,000 converted Sigma rules with RSigma (needs Cargo)
@@ -119,6 +119,7 @@ fuzz: $(VENV)/.has-dev
 fuzz-matching: $(VENV)/.has-kernels
 	$(BIN)/python -m tests.fuzz.run --minutes $(MINUTES) $(ARGS)
 	TOCSIN_COMPILE=inline $(BIN)/python -m tests.fuzz.wire --minutes $(MINUTES) $(ARGS)
+	TOCSIN_COMPILE=inline $(BIN)/python -m tests.fuzz.loading --minutes $(MINUTES) $(ARGS)
 
 event-ruler: java $(VENV)/.has-dev
 	$(BIN)/python -m tests.event_ruler.run $(ARGS)

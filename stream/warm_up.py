@@ -37,6 +37,7 @@ from tocsin.index.engines import engine_named
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.keywords.engine import KEYWORD_ENGINES
+from tocsin.index.loading.loader import MIN_ROWS
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.search.selection import Rules, sort_keys
 from tocsin.index.segments.segment import SegmentInfo, write_segment
@@ -136,11 +137,12 @@ def steps(engine: str) -> list[Callable[[], None]]:
 def _job_steps(engine: str, widths: Sequence[int]) -> list[Callable[[], None]]:
     """Return the steps for a job that reads JSON. A new step belongs here unless the demo's job cannot need it."""
     as_workers, scan = partial(_with_index, _match_as_workers, engine), partial(_with_index, _scan, engine)
-    small = [_search_rows, _apply_policies, _decode_one]
+    small: list[Callable[[], None]] = [_search_rows, _apply_policies, _decode_one]
     if engine != "block":
         return [as_workers, *small, scan]
     top_k = [partial(_match_top_k, words) for words in widths]
     unshared = [partial(_match_unshared, words) for words in widths]
+    small.append(partial(_with_index, _load_in_columns))
     return [*top_k, as_workers, partial(_with_index, _match_sorted), *small, *unshared, scan]
 
 
@@ -185,6 +187,13 @@ def _search_rows() -> None:
     for column in (wide, wide.small()):
         column.take(column.find(column)).hashes()
         column.ascending()
+
+
+def _load_in_columns(index: str) -> None:
+    """Index enough records of one shape for a template, and one that is decoded alone."""
+    values = [b'{"filter":"a in (\'x%d\', \'y\') and b > %d"}' % (i, i) for i in range(MIN_ROWS)]
+    values.append(b'{"filter":"b between 1 and 3"}')
+    build_segment(index, [b"%d" % i for i in range(len(values))], values)
 
 
 def _decode_one() -> None:
