@@ -11,7 +11,7 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from statistics import median
 from typing import TypedDict
 
@@ -40,7 +40,7 @@ class Inputs:
         self.events = [json.dumps(self._source.event()).encode() for _ in range(EVENTS)]
         self.warm_up = self.draw(range(100))
 
-    def draw(self, numbers: range) -> dict[str, Body]:
+    def draw(self, numbers: Iterable[int]) -> dict[str, Body]:
         """Return new subscriptions by id."""
         return {f"{number:07}": self._draw(self._source) for number in numbers}
 

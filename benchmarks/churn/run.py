@@ -30,7 +30,7 @@ from benchmarks.support.tables import format_figures
 from benchmarks.workloads.saved_searches import KINDS
 from tocsin.schemas.errors import TocsinError
 
-RELEASE = "c7a8527"
+RELEASE = "7dcec07a"
 
 
 class Case(NamedTuple):
