@@ -191,7 +191,7 @@ def _search_rows() -> None:
 
 def _load_in_columns(index: str) -> None:
     """Index enough records of one shape for a template, and one that is decoded alone."""
-    values = [b'{"filter":"a in (\'x%d\', \'y\') and b > %d"}' % (i, i) for i in range(MIN_ROWS)]
+    values = [b"{\"filter\":\"a in ('x%d', 'y') and b > %d\"}" % (i, i) for i in range(MIN_ROWS)]
     values.append(b'{"filter":"b between 1 and 3"}')
     build_segment(index, [b"%d" % i for i in range(len(values))], values)
 
