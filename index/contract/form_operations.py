@@ -23,9 +23,7 @@ def concatenate_forms(forms: Sequence[Form], rows: npt.NDArray[np.integer] | Non
     """Concatenate at least one form. ``rows`` selects and orders the rows of the result; None keeps all."""
     joined = forms[0] if len(forms) == 1 else _join(forms)
     if rows is not None:
-        row_start, clauses = _select(joined.row_start, rows)
-        clause_start, conjuncts = _select(joined.clause_start, clauses)
-        joined = Form(*joined[:4], row_start, clause_start, joined.conjunct[conjuncts], joined.priority[rows])
+        joined = _take(joined, rows)
     elif len(forms) == 1:
         return joined
     return number_nodes(joined)
@@ -156,6 +154,13 @@ def _join(forms: Sequence[Form]) -> Form:
 def _join_starts(starts: Sequence[Int64s]) -> Int64s:
     lengths = np.concatenate([own[1:] - own[:-1] for own in starts])
     return starts_of(lengths, len(lengths))
+
+
+def _take(form: Form, rows: npt.NDArray[np.integer]) -> Form:
+    """Select rows, and keep all nodes."""
+    row_start, clauses = _select(form.row_start, rows)
+    clause_start, conjuncts = _select(form.clause_start, clauses)
+    return Form(*form[:4], row_start, clause_start, form.conjunct[conjuncts], form.priority[rows])
 
 
 def _select(start: Int64s, chosen: npt.NDArray[np.integer]) -> tuple[Int64s, Int64s]:

@@ -23,7 +23,7 @@ from tocsin.index.segments.content import (
     build_content,
 )
 from tocsin.index.segments.digests import total_digest
-from tocsin.index.segments.record_metadata import metadata_note
+from tocsin.index.segments.record_metadata import metadata_note, needs_metadata
 from tocsin.index.segments.split import ENGINE_SUFFIX, Split, arrays_below
 from tocsin.index.segments.stored_subscriptions import (
     NO_LABELS,
@@ -150,7 +150,15 @@ class Segment:
         if not is_current:
             return self.rows
         form, until_form = (stored_form.read_form(self.file, name) for name in (stored_form.FILTERS, stored_form.UNTIL))
-        return replace(self.rows, form=form, until_form=until_form)
+        # A segment that was built in memory has neither the digest nor the note on metadata.
+        may_use_metadata = DIGEST not in self.file.notes or needs_metadata(self.file.notes)
+        return replace(
+            self.rows,
+            form=form,
+            until_form=until_form,
+            may_stem=self.info.stemmer != "",
+            may_use_metadata=may_use_metadata,
+        )
 
     def direct(self, deleted: Container[object] = ()) -> dict[str, str]:
         """Return the ids that are evaluated directly, each with the reason, except for the ``deleted`` ordinals."""
@@ -302,7 +310,8 @@ def _write(
     layout.create()
     name = files.unique_name()
     notes, arrays = build_content(engine, rows, subscriptions, statistics, shard, options)
-    notes |= metadata_note(rows.bodies, rows.policies) | {DIGEST: str(total_digest(rows))}
+    notes |= metadata_note(rows.bodies, rows.policies) if rows.may_use_metadata else {}
+    notes[DIGEST] = str(total_digest(rows))
     return _describe(name, *write_arrays(layout.segment(name), KIND, notes, arrays), notes, rows)
 
 

@@ -54,7 +54,9 @@ def read_form(file: ArrayFile, name: str) -> Form | None:
     packed = PackedRows(file.arrays[f"{name}/data"], file.arrays[f"{name}/blocks"], file.path)
     data = np.concatenate([block.data for block in packed.unpacked_blocks()])
     count, data = int(data[: _WORD_COUNT.itemsize].view(_WORD_COUNT)[0]), data[_WORD_COUNT.itemsize :]
-    words = np.stack(data[: 4 * count].reshape(4, -1), axis=1).view("<i4").ravel()  # type: ignore[call-overload]
+    words = np.empty(count, "<i4")
+    for place, plane in enumerate(data[: 4 * count].reshape(4, -1)):
+        words.view(np.uint8)[place::4] = plane
     bounds = (_COLUMNS + starts_of(words[:_COLUMNS], _COLUMNS)).tolist()
     lengths, kind, sizes, argument, clauses, conjuncts, conjunct, priority = map(
         words.__getitem__, map(slice, bounds, bounds[1:])

@@ -93,6 +93,8 @@ class StoredSubscriptions:
         The compiled subscriptions, if they are at hand. The rows of an open segment have none; a merge reads it.
     until_form
         Likewise the filters that end their runs. A subscription without one has a row that is false.
+    may_stem, may_use_metadata
+        False if it is known that no row calls ``stem``, or names a record's metadata, which saves a search.
     """
 
     ids: ByteRows
@@ -103,6 +105,8 @@ class StoredSubscriptions:
     paused: npt.NDArray[np.uint32] = field(default_factory=lambda: np.zeros(0, np.uint32))
     form: Form | None = None
     until_form: Form | None = None
+    may_stem: bool = True
+    may_use_metadata: bool = True
 
     @classmethod
     def of(cls, subscriptions: Sequence[Subscription]) -> StoredSubscriptions:
@@ -126,10 +130,13 @@ class StoredSubscriptions:
         cls, tables: Sequence[StoredSubscriptions], rows: npt.NDArray[np.integer] | None = None
     ) -> StoredSubscriptions:
         """Concatenate several tables. ``rows`` selects and orders the rows of the result; None keeps all."""
-        has_topics = any(t.topics is not None for t in tables)
+        has_topics, has_labels = any(t.topics is not None for t in tables), any(len(t.labels.data) for t in tables)
         policies = [t.policies for t in tables if t.policies is not None]
         if 0 < len(policies) < len(tables):
             raise ValueError("segments with alert policies cannot be merged with others")
+        form, until_form = _join_forms([t.form for t in tables], rows), None
+        if any(t.until_form is not None for t in tables):
+            until_form = _join_forms([t.until_form if t.has_until else false_form(len(t)) for t in tables], rows)
         starts = np.cumsum([0, *map(len, tables)])
         paused = [start + t.paused for start, t in zip(starts, tables, strict=False)]
         plain = [t.bodies for t in tables if isinstance(t.bodies, ByteRows)]
@@ -137,16 +144,19 @@ class StoredSubscriptions:
         joined = cls(
             ByteRows.concatenate([t.ids for t in tables]),
             ByteRows.concatenate(plain) if is_plain else PackedRows.concatenate([t.bodies for t in tables]),
-            ByteRows.concatenate([t.labels for t in tables]),
+            ByteRows.concatenate([t.labels for t in tables]) if has_labels else _empty_rows(int(starts[-1])),
             ByteRows.concatenate([t.topic_rows for t in tables]) if has_topics else None,
             ByteRows.concatenate(policies) if policies else None,
             np.concatenate([starts[:0], *paused]).astype(np.uint32),
         )
-        until_form = None
-        if any(t.until_form is not None for t in tables):
-            until_form = _join_forms([t.until_form if t.has_until else false_form(len(t)) for t in tables], rows)
         joined = joined if rows is None else joined.take(rows)
-        return replace(joined, form=_join_forms([t.form for t in tables], rows), until_form=until_form)
+        return replace(
+            joined,
+            form=form,
+            until_form=until_form,
+            may_stem=any(t.may_stem for t in tables),
+            may_use_metadata=any(t.may_use_metadata for t in tables),
+        )
 
     def __len__(self) -> int:
         return len(self.ids)

@@ -35,6 +35,8 @@ def uses_words(rows: StoredSubscriptions) -> bool:
 
 def stemmer_for(rows: StoredSubscriptions, subscriptions: Sequence[Subscription]) -> str:
     """Return the version of the stemmer that a segment records, or the empty string if no subscription needs one."""
+    if not rows.may_stem:
+        return ""
     candidates: Iterable[Subscription] = ()
     if contains_any(rows.bodies, _STEM_MARKS):
         candidates = subscriptions

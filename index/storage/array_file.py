@@ -15,7 +15,6 @@ corruption.
 
 from __future__ import annotations
 
-import math
 import struct
 import zlib
 from collections.abc import Mapping
@@ -46,6 +45,7 @@ VERIFY_ALL = 2**63
 """A value for the ``limit`` of `open_arrays` that verifies files of any size."""
 
 _HEADER = b"tocsin".ljust(ALIGNMENT, b"\0")
+_SMALL_ARRAY = 4096
 _MAGIC = b"TOCSARR\n"
 _TRAILER = struct.Struct("<8sIIQQ")
 
@@ -131,29 +131,34 @@ def pack_arrays(kind: str, notes: Mapping[str, str], arrays: Mapping[str, Array]
     length = sum(map(len, chunks))
     buffer = np.empty(length + ALIGNMENT, np.uint8)
     raw = buffer[-buffer.ctypes.data % ALIGNMENT :][:length]
-    np.concatenate([np.frombuffer(chunk, np.uint8) for chunk in chunks], out=raw)
+    view, offset = raw.data, 0
+    for chunk in chunks:
+        view[offset : (offset := offset + len(chunk))] = chunk
     raw.flags.writeable = False  # like a memory map, so that the same compiled kernels serve both
     return _parse(Path("<memory>"), kind, 0, raw)
 
 
 def _serialize(kind: str, notes: Mapping[str, str], arrays: Mapping[str, Array]) -> tuple[list[files.Bytes], int]:
-    """Return the chunks of a file, without copying the arrays, and the file's checksum."""
-    plain = {name: np.ascontiguousarray(array) for name, array in arrays.items()}
+    """Return the chunks of a file, without copying large arrays, and the file's checksum."""
     entries: list[ArrayEntry] = []
+    body: list[files.Bytes] = []
     offset = len(_HEADER)
-    for name, array in plain.items():
-        if array.dtype.kind not in "biuf":
-            raise ValueError(f"array {name} has dtype {array.dtype}; only plain numbers can be stored")
-        checksum = zlib.crc32(_padding(array), zlib.crc32(_as_bytes(array)))
-        entries.append(ArrayEntry(name, array.dtype.str, array.shape, offset, checksum))
-        offset += _padded(array.nbytes)
+    for name, array in arrays.items():
+        dtype, size = array.dtype, array.nbytes
+        if dtype.kind not in "biuf":
+            raise ValueError(f"array {name} has dtype {dtype}; only plain numbers can be stored")
+        checksum = 0
+        if size:
+            # Copying a small array is cheaper than making a view of it.
+            data = array.tobytes() if size < _SMALL_ARRAY else np.ascontiguousarray(array).data.cast("B")
+            body += data, bytes(-size % ALIGNMENT)
+            checksum = zlib.crc32(body[-1], zlib.crc32(data))
+        entries.append(ArrayEntry(name, dtype.str, array.shape or (1,), offset, checksum))
+        offset += _padded(size)
     contents = msgspec.json.encode(TableOfContents(kind, dict(notes), tuple(entries)))
     length = offset + len(contents) + _TRAILER.size
     checksum = _checksum(contents, FORMAT, length)
     trailer = _TRAILER.pack(_MAGIC, FORMAT, checksum, len(contents), length)
-    body: list[files.Bytes] = []
-    for array in plain.values():
-        body += _as_bytes(array), _padding(array)
     return [_HEADER, *body, contents + trailer], checksum
 
 
@@ -230,22 +235,12 @@ def _read_contents(path: Location, raw: npt.NDArray[np.uint8]) -> tuple[int, byt
 
 
 def _view(raw: npt.NDArray[np.uint8], entry: ArrayEntry) -> Array:
-    dtype = np.dtype(entry.dtype)
-    count = math.prod(entry.shape)
-    return raw[entry.offset : entry.offset + count * dtype.itemsize].view(dtype).reshape(entry.shape)
-
-
-def _as_bytes(array: Array) -> memoryview:
-    return array.reshape(-1).view(np.uint8).data
+    return np.ndarray(entry.shape, entry.dtype, raw, entry.offset)
 
 
 def _checksum(contents: bytes, version: int, length: int) -> int:
     """Return the CRC-32 of the table of contents and the trailer, with the trailer's CRC field set to zero."""
     return zlib.crc32(_TRAILER.pack(_MAGIC, version, 0, len(contents), length), zlib.crc32(contents))
-
-
-def _padding(array: Array) -> bytes:
-    return bytes(_padded(array.nbytes) - array.nbytes)
 
 
 def _padded(length: int) -> int:

@@ -175,9 +175,12 @@ def contains_any(table: PackedRows | ByteRows, parts: Sequence[bytes]) -> bool:
 
 def _split_into_blocks(tables: Iterable[ByteRows]) -> Iterator[ByteRows]:
     """Regroup the rows of all tables into one table per block."""
-    rest = ByteRows.of([])
+    rest = None
     for table in tables:
-        rows = ByteRows.concatenate([rest, table]) if len(rest) else table
+        rows = ByteRows.concatenate([rest, table]) if rest else table
+        if len(rows) * _LENGTH.itemsize + len(rows.data) <= BLOCK:
+            rest = rows
+            continue
         filled = np.arange(len(rows) + 1) * _LENGTH.itemsize + rows.offsets
         bounds = [0]
         while filled[-1] - filled[bounds[-1]] > BLOCK and bounds[-1] < len(rows) - 1:
@@ -185,7 +188,7 @@ def _split_into_blocks(tables: Iterable[ByteRows]) -> Iterator[ByteRows]:
             bounds.append(max(bounds[-1] + 1, fitting))
         yield from (rows.part(start, stop) for start, stop in pairwise(bounds))
         rest = rows.part(bounds[-1], len(rows))
-    if len(rest):
+    if rest:
         yield rest
 
 

@@ -38,6 +38,13 @@ from tocsin.index.contract.form import AND, CONSTANT, MODE_SCORE, NOT, OR, SCORE
 from tocsin.index.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
+_NO_LEAVES: Arrays = {
+    "leaf_start": np.zeros(1, np.int64),
+    "leaf_term": np.zeros(0, np.int32),
+    "leaf_weight": np.zeros(0),
+    "leaf_even": np.zeros(0, np.uint8),
+}
+
 
 class NodeScores(NamedTuple):
     """The score of each node of a form. Each array has one element per node.
@@ -140,6 +147,8 @@ def compile_scores(
 
 def leaf_arrays(graph: Graph, terms: Terms, scores: NodeScores, leaves: Int64s) -> Arrays:
     """Return the stored arrays of some scoring leaves, with each leaf's terms sorted by ordinal."""
+    if not len(leaves):
+        return _NO_LEAVES
     predicates, is_uniform = graph.predicate[leaves], scores.uniform[leaves]
     sizes, term = graph.size[predicates] - 1, terms.ordinal[graph.operands(predicates)]
     weight = scores.weight[leaves].repeat(sizes)

@@ -5,16 +5,24 @@ from __future__ import annotations
 import numpy as np
 
 from tocsin.index.block.format.layout import Int64s
-from tocsin.index.block.predicates.graph import Graph
+from tocsin.index.block.predicates.graph import NO_NODES, Graph
 from tocsin.index.block.predicates.range_bounds import texts_of
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.arrays import Arrays
 from tocsin.index.contract.form import CONTAINS, PATTERN
 from tocsin.index.text.substrings import prefix_parents
 
+_NO_TESTS: Arrays = {"needle_parent": np.zeros(0, np.int32)} | {
+    f"{kind}_{name}": np.zeros(size, dtype)
+    for kind in ("pattern", "needle")
+    for name, size, dtype in (("attribute", 0, np.int32), ("offsets", 1, np.int64), ("data", 0, np.uint8))
+}
+
 
 def value_tests(graph: Graph) -> tuple[Int64s, Int64s, Arrays]:
     """Return the nodes of the patterns and of the substrings in id order, and the arrays of `StringTestArrays`."""
+    if not len(graph.of_kinds(PATTERN, CONTAINS)):
+        return NO_NODES, NO_NODES, _NO_TESTS
     patterns, pattern_rows = _sorted_tests(graph, PATTERN)
     needles, needle_rows = _sorted_tests(graph, CONTAINS)
     needle_attribute = graph.attribute[needles]

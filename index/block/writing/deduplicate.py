@@ -40,6 +40,11 @@ class DuplicateLists(NamedTuple):
     start: Int64s
     ordinal: Int32s
 
+    @property
+    def sizes(self) -> Int64s:
+        """The number of ordinals in each list."""
+        return self.start[1:] - self.start[:-1]
+
 
 def deduplicate_clauses(form: Form) -> tuple[Clauses, DuplicateLists]:
     """Drop the clauses of subscriptions that duplicate an earlier one; return the rest and their ordinal lists."""

@@ -63,7 +63,7 @@ class WeightCodes(NamedTuple):
 
     def zero(self) -> int:
         """Return the code of the weight 0."""
-        return int(np.searchsorted(self.table, 0.0))
+        return int(self.table.searchsorted(0.0))
 
 
 class Shapes(NamedTuple):
@@ -144,9 +144,11 @@ def _number_clauses(clause: Int64s, selected: Int64s) -> tuple[Int32s, Int64s]:
     number, general
         int32 [postings]: the number of each posting's clause, or -1; int64: the clause that has each number.
     """
+    number = np.full(len(clause), -1, np.int32)
+    if not len(selected):
+        return number, selected
     general, first, pos = np.unique(clause[selected], return_index=True, return_inverse=True)
     by_first_use = np.argsort(first, kind="stable")
-    number = np.full(len(clause), -1, np.int32)
     number[selected] = np.argsort(by_first_use, kind="stable")[pos.reshape(-1)]
     return number, general[by_first_use]
 

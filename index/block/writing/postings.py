@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
@@ -31,7 +29,9 @@ _WORDS_LIMIT = 2**31 - 1
 
 def copies_of(programs: Programs) -> Copies:
     """Return the postings of all clauses: one per access predicate, or a single shared one."""
-    rows = np.diff(programs.access_start)
+    rows = programs.access_start[1:] - programs.access_start[:-1]
+    if len(programs.access) == len(rows):
+        return Copies(np.arange(len(rows)), np.zeros(len(rows), np.int64))
     copies = np.where(rows > MAX_COPIES, 1, rows)
     clause = np.repeat(np.arange(len(rows)), copies)
     pos = np.arange(len(clause)) - np.repeat(np.cumsum(copies) - copies, copies)
@@ -44,8 +44,9 @@ def row_attributes(rows: PredicateTable) -> Int32s:
     tags, start, term = (rows.arrays[name] for name in ("term_tags", "in_start", "in_term"))
     attribute = np.full(rows.first_range, -1, np.int32)
     attribute[1 : 1 + len(tags)] = tags
-    filled = np.flatnonzero(np.diff(start))
-    attribute[rows.first_in + filled] = tags[term[start[filled]]]
+    if len(term):
+        filled = (start[1:] > start[:-1]).nonzero()[0]
+        attribute[rows.first_in + filled] = tags[term[start[filled]]]
     return attribute
 
 
@@ -92,17 +93,33 @@ def build_postings(
     codes = WeightCodes.of(leaves)
     attribute = row_attributes(rows)
     encoded = encode_postings(programs, copies, second, ordering.order, rows.lazy, attribute >= 0, leaves, codes)
-    starts, access = programs.access_start, programs.access
-    shared = [access[starts[clause] : starts[clause + 1]] for clause in copies.clause[is_shared].tolist()]
+    shared = copies.clause[is_shared]
+    shared_sizes = programs.access_start[shared + 1] - programs.access_start[shared]
+    shared_rows = (
+        programs.access[slice_indices(programs.access_start[shared], shared_sizes)] if len(shared) else row[:0]
+    )
     parts: Arrays = {
         "weight_table": codes.table,
         "attribute_limit": signatures.limit,
         "row_attribute": attribute,
         "owner_list_start": lists.start,
-        "owner_list": lists.ordinal << 1
-        | multi_clause[np.repeat(lists.ordinal[lists.start[:-1]], np.diff(lists.start))],
+        "owner_list": lists.ordinal << 1 | multi_clause[lists.ordinal[lists.start[:-1]].repeat(lists.sizes)],
     }
-    return columns.arrays(ordering, encoded, rows.ids, shared) | parts, encoded.general
+    parts |= _shared_arrays(shared_rows, shared_sizes, rows.ids)
+    parts |= columns.arrays(ordering, encoded, rows.ids)
+    parts["shared_group"] += parts["group_start"][-1]
+    return parts, encoded.general
+
+
+def _shared_arrays(access: Int32s, sizes: Int64s, rows: int) -> Arrays:
+    """Map each predicate to the shared postings that it gives access to, counted from the first shared group."""
+    if not len(access):
+        return {"shared_start": np.zeros(rows + 1, np.int64), "shared_group": np.zeros(0, np.int32)}
+    pairs = np.sort(access.astype(np.int64) << 32 | np.arange(len(sizes)).repeat(sizes))
+    return {
+        "shared_start": starts_of(np.bincount(access, minlength=rows), rows),
+        "shared_group": pairs.astype(np.int32),
+    }
 
 
 class PostingOrder(NamedTuple):
@@ -145,46 +162,42 @@ class PostingColumns(NamedTuple):
     signature: UInt16s
 
     def sort(self, rows: int, lists: DuplicateLists) -> PostingOrder:
-        """Sort the postings by tier, p, q, descending bound and ref."""
+        """Sort the postings by tier, p, q and descending bound. They already ascend by ref."""
         is_shared = self.row == rows
+        bounds = np.unique(self.bound)[::-1]
+        rank = len(bounds) - 1 - bounds[::-1].searchsorted(self.bound)
         # Weight by subscription count, or popular duplicates would be underrepresented in the tier sizes.
-        sizes = np.append(np.diff(lists.start), 1)  # the last entry is for list_id -1, a single subscription
-        tier = _tiers(self.bound, sizes[self.list_id])
-        tier[is_shared] = 0
-        tiers = int(tier.max(initial=0)) + 1
+        weights = np.append(lists.sizes, 1)[self.list_id] if len(lists.ordinal) else None  # list -1 has one member
+        tier_of_rank = _tiers(np.bincount(rank, weights))
+        tier = tier_of_rank[rank]
+        tier_bound = np.maximum(bounds[tier_of_rank.searchsorted(np.arange(tier.max(initial=0) + 1))[: len(bounds)]], 0)
+        if len(shared := is_shared.nonzero()[0]):  # they are read with every tier
+            tier[shared] = 0
+            tier_bound = np.maximum(tier_bound[: tier.max() + 1], self.bound[shared].max())
+        tier_bound = tier_bound if len(tier_bound) else np.zeros(1)
         pos = tier * rows + self.row
-        pos[is_shared] = tiers * rows + np.arange(int(is_shared.sum()))
-        order = np.lexsort((self.ref, -self.bound, self.second, pos))
-        bounds = [self.bound[(tier == t) | is_shared].max(initial=0.0) for t in range(tiers)]
-        return PostingOrder(order, pos[order], np.array(bounds))
+        pos[shared] = len(tier_bound) * rows + np.arange(len(shared))
+        order = _stable_order((pos, len(tier_bound) * rows + len(shared)), (self.second, rows), (rank, len(bounds)))
+        return PostingOrder(order, pos[order], tier_bound)
 
-    def arrays(self, ordering: PostingOrder, encoded: EncodedPostings, rows: int, shared: Sequence[Int32s]) -> Arrays:
-        """Return the stored arrays in sorted order. ``shared`` has the access set of each shared posting."""
+    def arrays(self, ordering: PostingOrder, encoded: EncodedPostings, rows: int) -> Arrays:
+        """Return the stored arrays in sorted order."""
         if len(encoded.words) > _WORDS_LIMIT:
             raise too_large(len(encoded.words), _WORDS_LIMIT, "program words")
         order, pos = ordering.order, ordering.list_key
         second, lengths, list_id = self.second[order], encoded.lengths[order], self.list_id[order]
         signature = self.signature[order]
-        new = np.ones(len(order), np.bool_)
-        new[1:] = (np.diff(pos) != 0) | (np.diff(second) != 0)
-        first = np.flatnonzero(new)
-        word_start = starts_of(lengths, len(order))
-        lists = len(ordering.tier_bound) * rows
-        first_shared = int(np.searchsorted(pos[first], lists))
-        shared_groups = np.repeat(
-            np.arange(first_shared, first_shared + len(shared)), [len(access) for access in shared]
-        )
-        shared_row = np.fromiter(chain.from_iterable(shared), np.int32, len(shared_groups))
-        by_row = np.argsort(shared_row, kind="stable")
+        is_first = np.ones(len(order) + 1, np.bool_)
+        is_first[1:-1] = (pos[1:] != pos[:-1]) | (second[1:] != second[:-1])
+        bounds = is_first.nonzero()[0]
+        first, lists = bounds[:-1], len(ordering.tier_bound) * rows
         return {
             "tier_bound": ordering.tier_bound,
-            "group_start": np.searchsorted(pos[first], np.arange(lists + 1)).astype(np.int32),
+            "group_start": starts_of(np.bincount(pos[first], minlength=lists)[:lists], lists).astype(np.int32),
             "group_second": second[first],
-            "group_record": np.append(first, len(order)).astype(np.int32),
-            "group_word": word_start[np.append(first, len(order))].astype(np.int32),
+            "group_record": bounds.astype(np.int32),
+            "group_word": starts_of(lengths, len(order))[bounds].astype(np.int32),
             "group_marks": np.bitwise_or.reduceat(signature, first),
-            "shared_start": np.searchsorted(shared_row[by_row], np.arange(rows + 1)).astype(np.int64),
-            "shared_group": shared_groups[by_row].astype(np.int32),
             "record_owner": np.where(list_id >= 0, -1 - list_id, self.ref[order]).astype(np.int32),
             "record_bound": round_up(self.bound[order]),
             "record_head": encoded.heads[order].astype(np.uint16),
@@ -193,16 +206,33 @@ class PostingColumns(NamedTuple):
         }
 
 
-def _tiers(bound: Float64s, list_sizes: Int64s) -> Int64s:
-    """Return the tier of each posting. Equal bounds always share a tier."""
-    descending = np.argsort(-bound, kind="stable")
-    sizes = np.cumsum(list_sizes[descending])
-    cuts = np.zeros(0)
-    if len(bound):
-        cuts = np.unique(bound[descending[np.searchsorted(sizes, [math.ceil(s * sizes[-1]) for s in TIER_SHARES])]])
-    tier = len(cuts) - np.searchsorted(cuts, bound, side="right")
-    # Renumber the tiers, so that none is empty.
-    return np.unique(tier, return_inverse=True)[1].reshape(-1).astype(np.int64)
+def _tiers(sizes: npt.NDArray[np.number]) -> Int64s:
+    """Return the tier of each distinct bound, given their numbers of subscriptions by descending bound."""
+    is_first = np.zeros(len(sizes) + 1, np.int64)
+    if len(sizes) > 1:
+        total = sizes.cumsum()
+        is_first[total.searchsorted([math.ceil(share * total[-1]) for share in TIER_SHARES]) + 1] = 1
+    return is_first[:-1].cumsum()
+
+
+def _stable_order(*keys: tuple[npt.NDArray[np.integer], int]) -> Int64s:
+    """Return the indices that sort by the first key, then by the next and so on. Each key comes with a bound on it.
+
+    Keys are packed with the index into one integer, as many as fit, because NumPy sorts plain integers with SIMD.
+    """
+    count = len(keys[0][0])
+    index_bits, pending, order = count.bit_length(), list(keys), None
+    while pending:  # from the least significant key on, as in a radix sort
+        packed, bits = np.arange(count), index_bits
+        while pending and (bits == index_bits or bits + pending[-1][1].bit_length() < 64):
+            key, limit = pending.pop()
+            packed |= (key if order is None else key[order]).astype(np.int64) << bits
+            bits += limit.bit_length()
+        packed.sort()
+        packed &= (1 << index_bits) - 1
+        order = packed if order is None else order[packed]
+    assert order is not None
+    return order
 
 
 def round_up(bound: Float64s) -> npt.NDArray[np.float32]:

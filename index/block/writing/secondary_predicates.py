@@ -28,11 +28,11 @@ def choose_secondary(programs: Programs, clause: Int64s, first: Int32s, rows: in
         The number of predicates.
     """
     parts = programs.parts
-    information = -np.log(np.clip(parts.probability, RAREST, COMMONEST))
-    pair_count = int(np.diff(programs.part_start)[clause].sum())
-    slots = 1 << (2 * pair_count | 1).bit_length()
-    keys, counts = np.full(slots, -1, np.int64), np.zeros(slots, np.int32)
     second = np.full(len(clause), MATCH_ALL, np.int32)
+    information = -np.log(parts.probability.clip(RAREST, COMMONEST))
+    pair_count = int((programs.part_start[1:] - programs.part_start[:-1])[clause].sum())
+    slots = 1 << (pair_count + pair_count // 3 + 1).bit_length()
+    keys, counts = np.full(slots, -1, np.int64), np.zeros(slots, np.int32)
     _count(clause, first, programs.part_start, programs.part, parts.row, rows, keys, counts)
     _choose(clause, first, programs.part_start, programs.part, parts.row, information, rows, keys, counts, second)
     return second
@@ -40,7 +40,7 @@ def choose_secondary(programs: Programs, clause: Int64s, first: Int32s, rows: in
 
 @inlined
 def _slot(keys, key):  # type: ignore[no-untyped-def]
-    """Return a key's slot in the linear-probing table ``keys`` (int64). It is at most half full, so probing ends."""
+    """Return a key's slot in the linear-probing table ``keys`` (int64). It is never full, so probing ends."""
     mask = np.uint64(len(keys) - 1)
     slot = ((np.uint64(key) * np.uint64(0x9E3779B97F4A7C15)) >> np.uint64(20)) & mask
     while keys[slot] != -1 and keys[slot] != key:
