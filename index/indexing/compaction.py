@@ -61,7 +61,8 @@ def stats_of(entries: Iterable[SegmentEntry]) -> list[SegmentStat]:
 
 def _stat(entry: SegmentEntry) -> SegmentStat:
     segment = entry.segment
-    return SegmentStat(segment.name, segment.count, entry.dead_count, segment.shard, segment.outdated, segment.alerts)
+    kind = segment.shard, segment.outdated, segment.alerts
+    return SegmentStat(segment.name, segment.count, entry.dead_count, *kind, segment.bytes if segment.has_form else 0)
 
 
 def compact(directory: AnyPath | IndexDirectory, engine: Engine, warn: Warn = log_warning) -> list[int]:

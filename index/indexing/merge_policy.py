@@ -24,7 +24,10 @@ MAX_DELETED_FRACTION = 1 / 3
 """A segment with a larger fraction of deleted subscriptions is rewritten, on its own if no merge includes it."""
 
 MERGED_LIMIT = 2_500_000
-"""Maximum number of live subscriptions in a merged segment. It bounds the memory that a merge needs."""
+"""Maximum `SegmentStat.load` of a merge. It bounds the memory that a merge needs, to about 3 GB for usual filters."""
+
+LOAD_BYTES, LIGHTEST = 256, 1 / 4
+"""A subscription with a compiled form counts as its share of this many bytes of its segment, but at least this much."""
 
 
 @dataclass(frozen=True)
@@ -43,6 +46,8 @@ class SegmentStat:
         Whether it was built with earlier word rules. It is then rewritten, on its own if no merge includes it.
     alerts
         Whether its subscriptions have alert policies. It is then merged only with others of that kind.
+    form_bytes
+        Its length if it stores its compiled form, otherwise 0.
     """
 
     name: str
@@ -51,6 +56,7 @@ class SegmentStat:
     shard: int = 0
     outdated: bool = False
     alerts: bool = False
+    form_bytes: int = 0
 
     @property
     def group(self) -> tuple[int, bool]:
@@ -61,6 +67,13 @@ class SegmentStat:
     def alive(self) -> int:
         """The number of live subscriptions."""
         return self.count - self.dead
+
+    @property
+    def load(self) -> float:
+        """The live subscriptions, weighted by memory. Concatenating forms takes about five times the files' length."""
+        if not self.form_bytes:
+            return self.alive
+        return self.alive * min(1.0, max(LIGHTEST, self.form_bytes / self.count / LOAD_BYTES))
 
 
 @dataclass(frozen=True)
@@ -91,13 +104,13 @@ def plan_forced_merge(sizes: Sequence[SegmentStat], rewrite: bool = False) -> li
     A segment without deletions that cannot be merged with another is left alone, unless ``rewrite`` is set.
     """
     batches: list[list[SegmentStat]] = []
-    total = 0
+    total = 0.0
     for stat in sorted(sizes, key=lambda s: (s.group, s.alive)):
-        if not batches or batches[-1][0].group != stat.group or total + stat.alive > MERGED_LIMIT:
+        if not batches or batches[-1][0].group != stat.group or total + stat.load > MERGED_LIMIT:
             batches.append([])
-            total = 0
+            total = 0.0
         batches[-1].append(stat)
-        total += stat.alive
+        total += stat.load
     wanted = [batch for batch in batches if rewrite or len(batch) > 1 or batch[0].dead or batch[0].outdated]
     return [MergePlan(tuple(stat.name for stat in batch)) for batch in wanted]
 
@@ -117,12 +130,12 @@ def _merges(members: Sequence[SegmentStat]) -> list[list[SegmentStat]]:
     be merged with each other, so large segments stay few and are not rewritten repeatedly.
     """
     batch: list[SegmentStat] = []
-    total = 0
+    total = 0.0
     for stat in members:
-        if len(batch) == INPUTS_LIMIT or total + stat.alive > MERGED_LIMIT:
+        if len(batch) == INPUTS_LIMIT or total + stat.load > MERGED_LIMIT:
             break
         batch.append(stat)
-        total += stat.alive
+        total += stat.load
     full = 1 < len(batch) < len(members) and total > MERGED_LIMIT / 2
     due = [batch] if full or len(batch) >= FACTOR else []
     taken = {stat.name for stats in due for stat in stats}

@@ -9,9 +9,10 @@ import numpy as np
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.indexing.apply_deletes import superseded_rows
 from tocsin.index.segments.deletions import Ordinals, read_deletions
+from tocsin.index.segments.digests import total_digest
 from tocsin.index.segments.manifest import Manifest, SegmentEntry, read_manifest, versions
 from tocsin.index.segments.pins import pins, read_pin
-from tocsin.index.segments.segment import Segment, StoredSubscriptions
+from tocsin.index.segments.segment import DIGEST, Segment, StoredSubscriptions
 from tocsin.index.segments.shards import Shard, shard_numbers
 from tocsin.index.storage import files
 from tocsin.index.storage.directory import AnyPath, IndexDirectory
@@ -138,10 +139,13 @@ def find_violations(
     alive: list[ByteRows] = []
     checked = 0
     for entry in manifest.segments:
-        rows, dead = Segment.open(layout, entry.segment.name).rows, read_deletions(layout, entry)
+        segment, dead = Segment.open(layout, entry.segment.name), read_deletions(layout, entry)
+        rows = segment.rows
         problems = list(_column_problems(rows, dead)) or list(
             _misplaced_ids(rows, Shard(entry.segment.shard, manifest.shards))
         )
+        if not problems and DIGEST in segment.file.notes and segment.digest != total_digest(rows):
+            problems.append("its digest is not that of its subscriptions")
         yield from (f"segment {entry.segment.name}: {problem}" for problem in problems)
         if not problems:
             alive.append(rows.ids.take(np.delete(np.arange(len(rows)), dead)))

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.block.compiler.parts import PartTable
+from tocsin.index.block.compiler.programs import PartTable
 from tocsin.index.block.compiler.scores import NodeScores
 from tocsin.index.block.format.layout import MATCH_ALL, NO_LEAF, TAIL_LIMIT, Bools, Float64s, Int32s, Int64s
 from tocsin.index.columns.slices import slice_indices, starts_of

@@ -9,7 +9,7 @@ import numpy as np
 
 from tocsin.index.block.compiler.conjunctions import compile_clauses
 from tocsin.index.block.compiler.form_writer import compile_form
-from tocsin.index.block.compiler.parts import compile_parts
+from tocsin.index.block.compiler.programs import compile_parts
 from tocsin.index.block.compiler.scores import NodeScores, ScorePrograms, compile_scores, leaf_arrays
 from tocsin.index.block.format.layout import Int32s, Int64s, Sizes, UInt8s
 from tocsin.index.block.predicates.graph import Graph

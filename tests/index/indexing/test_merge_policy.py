@@ -133,3 +133,10 @@ EVERYTHING: list[tuple[str, Sizes, list[list[int]]]] = [
 @pytest.mark.parametrize(("sizes", "expected"), [row[1:] for row in EVERYTHING], ids=[row[0] for row in EVERYTHING])
 def test_a_forced_merge_plans_the_expected_merges(sizes: Sizes, expected: list[list[int]]) -> None:
     assert [[int(name[1:]) for name in merge.inputs] for merge in plan_forced_merge(stats(sizes))] == expected
+
+
+@pytest.mark.parametrize(("bytes_each", "merges"), [(0, 8), (20, 2), (64, 2), (128, 4), (256, 8), (5000, 8)])
+def test_small_subscriptions_with_a_form_make_larger_segments(bytes_each: int, merges: int) -> None:
+    sizes = [SegmentStat(f"s{n}", MERGED_LIMIT, 0, form_bytes=bytes_each * MERGED_LIMIT) for n in range(8)]
+    assert len(plan_forced_merge(sizes, rewrite=True)) == merges
+    assert [len(merge.inputs) for merge in plan(sizes)] == [8 // merges] * (merges < 8)

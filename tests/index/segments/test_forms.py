@@ -30,6 +30,7 @@ from tocsin.index.segments import batch, content, statistics_store, stored_form
 from tocsin.index.segments.digests import digests_of
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.segment import Segment, StoredSubscriptions, write_rows, write_segment
+from tocsin.index.tools.inspection import find_violations
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.functions import stems
 
@@ -169,3 +170,20 @@ def test_a_repeated_form_equals_the_form_of_its_rows():
     assert concatenate_forms([repeat_form(sample, 3, columns)], np.array([1])).equals(ENGINE.compile(population[1:2]))
     with pytest.raises(ValueError, match="twice"):
         repeat_form(sample, 3, columns | {b"sm1": columns[b"sm0"]})
+
+
+def test_a_wrong_digest_is_a_violation(tmp_path, monkeypatch):
+    monkeypatch.setattr("tocsin.index.segments.segment.total_digest", lambda rows: 1)
+    IndexWriter(tmp_path).publish([write_segment(tmp_path, ENGINE, [record("s", filter="a = 1")])], [], {})
+    [violation] = find_violations(tmp_path, latest(tmp_path))
+    assert "digest" in violation
+
+
+@pytest.mark.parametrize("text", ["\"$key\" = 'k'", "stem(t, 'english') has 'flats'"])
+def test_a_merge_keeps_the_notes_that_its_live_subscriptions_need(text, tmp_path):
+    special, plain = record("a", filter=text), record("b", filter="n = 1")
+    writer = IndexWriter(tmp_path)
+    writer.publish([write_segment(tmp_path, ENGINE, [one]) for one in (special, plain)], [], {})
+    assert_built_anew(merge_all(tmp_path), tmp_path, [special, plain])
+    writer.publish([], ["a"], {})
+    assert_built_anew(merge_all(tmp_path), tmp_path, [plain])
