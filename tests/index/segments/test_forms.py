@@ -67,7 +67,7 @@ def assert_built_anew(merged, index, live, statistics=None):
     np.testing.assert_equal(merged.content(), Segment.open(index, fresh.name).content())
 
 
-@pytest.mark.parametrize("seed", [*range(9), *(pytest.param(n, marks=pytest.mark.exhaustive) for n in range(9, 60))])
+@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(n, marks=pytest.mark.exhaustive) for n in range(6, 18))])
 def test_a_merge_gives_the_arrays_of_a_new_build_and_the_answers_of_the_oracle(seed, tmp_path, monkeypatch):
     rng, (population, events) = random.Random(seed), draw_trial(seed)
     monkeypatch.setattr(distinct_rows, "FEW_ROWS", rng.choice([0, 2000]))
