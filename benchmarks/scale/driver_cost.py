@@ -4,6 +4,8 @@ Workload: `benchmarks.scale.workload`, in micro-batches of two tasks. Each versi
 ``SubscriptionState.apply`` is timed, with all threads: recording the state, producing it, and publishing the index
 version. The last micro-batch replaces subscriptions that are scattered over all earlier ones. Nothing is merged.
 
+Run it on an idle machine: librdkafka's thread spins while a batch waits for the broker to acknowledge the previous one.
+
 Command: ``python -m benchmarks.scale.driver_cost [--size 2000000] [--batch 250000] [--release 7dcec07a]``
 """
 

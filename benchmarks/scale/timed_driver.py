@@ -49,18 +49,19 @@ def main(bootstrap: str, folder: Path, files: list[Path]) -> None:
                 records = list(zip(*msgspec.msgpack.decode(file.read_bytes()), strict=True))
                 size = sum(path.stat().st_size for path in index.glob("state*"))
                 results = [rows for p in end for rows in index_records(task, _input(records, p, end))]
-                began = time.process_time()
+                began, own = time.process_time(), time.thread_time()
                 prepared.state.apply(task, results, dict(end))
-                costs.append((time.process_time() - began, len(records)))
+                costs.append((time.process_time() - began, time.thread_time() - own, len(records)))
                 spool.clear(plan.folder)
                 print(f"{name}: {sum(end.values()):,} records, {1e6 * costs[-1][0] / len(records):.1f} µs", flush=True)
     began = time.process_time()
     StateStore(index).close()
     opening = time.process_time() - began
-    seconds, count = map(sum, zip(*costs[:-1], strict=True))
+    seconds, own, count = map(sum, zip(*costs[:-1], strict=True))
     print(
-        f"{name}: {1e6 * seconds / count:.1f} µs per new subscription, {1e6 * costs[-1][0] / costs[-1][1]:.1f} µs per "
-        f"scattered update, {size / count:.1f} bytes of state each, {1e3 * opening:.0f} ms to open it"
+        f"{name}: {1e6 * seconds / count:.1f} µs per new subscription ({1e6 * own / count:.1f} in the query's thread), "
+        f"{1e6 * costs[-1][0] / costs[-1][2]:.1f} µs per scattered update, {size / count:.1f} bytes of state each, "
+        f"{1e3 * opening:.0f} ms to open it"
     )
 
 
