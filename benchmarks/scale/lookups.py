@@ -11,7 +11,7 @@ from collections.abc import Sequence
 import msgspec
 import psutil
 
-from benchmarks.scale.usage import unmapped_megabytes
+from benchmarks.scale.usage import memory_megabytes
 from tocsin import Client
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common import deadline
@@ -45,11 +45,11 @@ def _look_up(settings: Settings, ids: Sequence[str], seconds: float) -> Lookups:
             except TocsinError:
                 if not deadline.has_passed():
                     raise
-                return Lookups(time.perf_counter() - began, None, None, unmapped_megabytes(psutil.Process()))
+                return Lookups(time.perf_counter() - began, None, None, memory_megabytes(psutil.Process())[1])
         later = statistics.median(_time_get(client, id_) for id_ in ids)
         began = time.perf_counter()
         client.subscriptions(after="8", limit=100)
-        return Lookups(first, 1e3 * later, 1e3 * (time.perf_counter() - began), unmapped_megabytes(psutil.Process()))
+        return Lookups(first, 1e3 * later, 1e3 * (time.perf_counter() - began), memory_megabytes(psutil.Process())[1])
 
 
 def _time_get(client: Client, id_: str) -> float:

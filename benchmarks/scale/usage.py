@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
@@ -24,7 +25,7 @@ class Usage(Watch):
     """
 
     def __init__(self, pid: int) -> None:
-        super().__init__(pause=2.0)
+        super().__init__(pause=5.0)
         self._driver = psutil.Process(pid)
         self._seconds: dict[tuple[str, int], float] = {}
         self.peak_megabytes: dict[str, float] = {}
@@ -47,16 +48,19 @@ class Usage(Watch):
             with contextlib.suppress(psutil.Error):
                 role, times = role_of(process, self._driver.pid), process.cpu_times()
                 self._seconds[role, process.pid] = times.user + times.system
-                memory = process.memory_full_info()
+                total, unmapped = memory_megabytes(process)
                 for name in (role, "all"):
-                    megabytes.update({name: memory.pss / 1e6, f"{name}, unmapped": unmapped_megabytes(process)})
+                    megabytes.update({name: total, f"{name}, unmapped": unmapped})
         self.peak_megabytes = dict(sorted((Counter(self.peak_megabytes) | megabytes).items()))
 
 
-def unmapped_megabytes(process: psutil.Process) -> float:
-    """Return a process's resident memory without mapped files, where the system tells them apart."""
-    memory = process.memory_info()
-    return float(memory.rss - getattr(memory, "shared", 0)) / 1e6
+def memory_megabytes(process: psutil.Process) -> tuple[float, float]:
+    """Return a process's proportional set size, and the part without mapped files. Only Linux tells the two apart."""
+    with contextlib.suppress(OSError, KeyError):
+        sizes = dict(re.findall(r"(\w+): +(\d+) kB", Path(f"/proc/{process.pid}/smaps_rollup").read_text()))
+        return int(sizes["Pss"]) * 1024 / 1e6, int(sizes["Pss_Anon"]) * 1024 / 1e6
+    resident = process.memory_info().rss / 1e6
+    return resident, resident
 
 
 def disk_megabytes(folder: Path) -> dict[str, float]:
