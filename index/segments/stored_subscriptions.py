@@ -184,7 +184,7 @@ class StoredSubscriptions:
     def ordinals_of(self, ids: Iterable[str]) -> list[int]:
         """Return the ordinals of those ids that the table has, ascending."""
         wanted = [id_.encode() for id_ in ids]
-        return sorted(k for k in self.ids.find(ByteRows.of(wanted)).tolist() if k >= 0) if wanted else []
+        return sorted(k for k in self.ids.small().find(ByteRows.of(wanted)).tolist() if k >= 0) if wanted else []
 
     def validity_periods(self) -> Iterator[tuple[int | None, int | None]]:
         """Yield each subscription's ``not_before`` and ``not_after``, without decoding its expression."""

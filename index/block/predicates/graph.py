@@ -35,7 +35,7 @@ class Graph:
     attribute
         int32: the attribute of a predicate, or -1.
     names
-        The attributes' names as values, ascending.
+        The attributes' names as values, in order of first use.
     uses, is_nested
         float64, bool: how often the clauses use a node, and whether a subtree or a mode score does.
     is_conjunct
@@ -52,12 +52,13 @@ class Graph:
         literals = self.of_kinds(NOT, WEIGHTED)
         self.predicate[literals] = first[literals]
         named = self.of_kinds(ALWAYS + 1, UNION)
-        name, is_name = ~first[named], np.zeros(len(form.values), np.bool_)
-        is_name[name] = True
-        names = is_name.nonzero()[0]
+        name, number = ~first[named], np.full(len(form.values), self.count)
+        np.minimum.at(number, name, named)
+        names = name[number[name] == named]
+        number[names] = np.arange(len(names))
         self.names: ByteRows = form.values.take(names)
         self.attribute = np.full(self.count, -1, np.int32)
-        self.attribute[named] = names.searchsorted(name)
+        self.attribute[named] = number[name]
         self.uses = np.bincount(conjunct, minlength=self.count).astype(np.float64)
         self.is_conjunct: Bools = self.uses > 0
         self.is_nested = np.zeros(self.count, np.bool_)

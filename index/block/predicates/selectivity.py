@@ -130,7 +130,7 @@ def _observe_terms(graph: Graph, terms: Terms, shares: Sequence[AttributeSelecti
     candidates = np.arange(len(tags))
     if len(tags) > sum(len(own.keys) for own in shares if own is not None):
         # Most terms are not in the statistics. A long one is listed by its digest, so it is looked up in any case.
-        found = values.find(ByteRows.of([key for own in shares if own is not None for key in own.keys]))
+        found = values.small().find(ByteRows.of([key for own in shares if own is not None for key in own.keys]))
         candidates = (np.isin(terms.value, found) | (keys.lengths(candidates) > KEY_LIMIT)).nonzero()[0]
     share = np.zeros(len(tags))
     share[candidates] = [

@@ -200,3 +200,11 @@ def test_the_access_set_is_an_or_or_its_sibling_whichever_is_rarer() -> None:
 def test_without_statistics_a_conjunction_is_posted_under_its_least_used_term() -> None:
     population = [Subscription(f"{i}", And((In("w", ("common",)), In("w", (i,))))) for i in range(5)]
     assert access(BlockEngine().build(population)) == {i: {("w", value_bytes(i))} for i in range(5)}
+
+
+def test_terms_are_estimated_alike_whether_they_or_the_listed_values_are_more() -> None:
+    long = "x" * 100  # it is listed by its digest
+    known = observed(*[Event({"a": (long if i % 4 else "short",)}) for i in range(2048)])
+    leaves = [In("a", (long,)), In("a", ("short",)), *(In("a", (i,)) for i in range(20))]
+    for count in (2, 22):
+        assert selectivities(known, *leaves[:count])[:2] == pytest.approx([0.75, 0.25], abs=0.015)
