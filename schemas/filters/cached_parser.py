@@ -18,7 +18,7 @@ from tocsin.schemas.filters.connectives import Plan, PredicateStep, plan_tree, s
 from tocsin.schemas.filters.group_weights import multiply_weights
 from tocsin.schemas.filters.parser import find_excess_token, parse_with_conditions
 from tocsin.schemas.filters.printer import TEXT_LIMITS
-from tocsin.schemas.filters.shapes import MARKER, has_unusual_syntax, remove_comments, split_literals
+from tocsin.schemas.filters.shapes import MARKER, has_unusual_syntax, remove_comments, split_literals, split_subject
 from tocsin.schemas.filters.templates import Template, parse_template
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import Limits
@@ -136,15 +136,16 @@ class FilterCache:
 
     def _bind_template(self, text: str) -> Expression:
         shape, literals = split_literals(text)
+        if not text.isprintable() and len(MARKER.findall(shape)) != len(literals):
+            raise ValueError("the text itself contains a marker")
+        return self._find_template(shape, literals).bind(literals)
+
+    def _find_template(self, shape: str, literals: Sequence[str]) -> Template:
         fixed = self._fixed.get(shape, ())
         if fixed is None:
             raise ValueError("not a single predicate")
-        if not text.isprintable() and len(MARKER.findall(shape)) != len(literals):
-            raise ValueError("the text itself contains a marker")
         template = self._templates.get((shape, *[literals[place] for place in fixed]) if fixed else (shape,))
-        if template is None:
-            template = self._add_template(shape, literals)
-        return template.bind(literals)
+        return template or self._add_template(shape, literals)
 
     def _add_weighted(self, key: tuple[str, str], predicate: Expression) -> ValidatedTree:
         check_weight(factor := float(key[1]), "")
@@ -157,8 +158,13 @@ class FilterCache:
         return self._predicates.put(key, known, _entries(sum(map(len, key))))
 
     def _add_template(self, shape: str, literals: Sequence[str]) -> Template:
-        with CostMeter(self._limits):  # parsing compiles each pattern
-            template = parse_template(shape, literals)
+        template: Template | None
+        attribute, general = split_subject(shape)
+        if general != shape:  # rule sets apply few operators to many attributes
+            template = self._find_template(general, literals).rename(attribute)
+        else:
+            with CostMeter(self._limits):  # parsing compiles each pattern
+                template = parse_template(shape, literals)
         self._fixed.put(shape, None if template is None else template.fixed, _entries(8 * len(shape)))
         if template is None:
             raise ValueError("not a single predicate")

@@ -32,6 +32,14 @@ _STRING_LIST, _NUMBER_LIST = "\x04", "\x05"
 
 MARKER = re.compile("[\x01-\x05]")
 
+ANY_NAME = "a"
+
+_match_subject = re.compile(
+    r"(?ai)(?!(?:all|and|any|between|exists|false|in|is|not|null|or|strong|true)\b)[a-z_]\w*+(?:\.\w++)*+"
+    r"(?= *+[=<>!]| ++(?:between|contains|ends|exists|glob|has|i?like|in|is|matches|not|starts|within)\b)"
+).match
+"""A bare name before an operator. There, the grammar reads any word that is not reserved as an attribute."""
+
 _UNUSUAL = re.compile(r";|--|/\*")
 
 _COMMENT = r"--[^\n]*+|/\*[^*]*+\*++(?:[^/*][^*]*+\*++)*+/"
@@ -52,6 +60,12 @@ def has_unusual_syntax(text: str) -> bool:
     """Return whether a filter has a semicolon or a comment, which can contain quotes and connectives."""
     is_possible = ";" in text or "--" in text or "/*" in text
     return is_possible and _UNUSUAL.search(split_literals(text)[0]) is not None
+
+
+def split_subject(shape: str) -> tuple[str, str]:
+    """Return the attribute that a predicate begins with, and its shape with `ANY_NAME` instead; or that and itself."""
+    found = _match_subject(shape)
+    return (ANY_NAME, shape) if found is None else (found[0], ANY_NAME + shape[found.end() :])
 
 
 def split_literals(text: str) -> tuple[str, list[str]]:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
 from lark import Token
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from tocsin.schemas.expression import And, Expression, Not, Or
 from tocsin.schemas.filters.conditions import Condition
@@ -38,6 +38,13 @@ class Template(NamedTuple):
     fields: dict[str, Any]
     readers: list[tuple[str, Reader]]
     fixed: tuple[int, ...]
+
+    def rename(self, attribute: str) -> Template:
+        """Return the template for another attribute."""
+        sample: Any = self.sample
+        leaf = replace(sample.arg if type(sample) is Not else sample, attribute=attribute)
+        fields = self.fields | {"attribute": attribute}
+        return self._replace(sample=Not(leaf) if type(sample) is Not else leaf, fields=fields)
 
     def bind(self, literals: Sequence[str]) -> Expression:
         """Return the predicate with other literals, not yet validated. Raise ValueError for an overlong integer."""

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import random
+import re
 import time
+from importlib import resources
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.fuzz import shapes
+from tocsin.schemas import filters
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.filters import cached_parser
 from tocsin.schemas.filters.cached_parser import try_parse_cached
@@ -134,6 +137,17 @@ def test_other_texts_fall_back_to_the_parser(text: str) -> None:
     assert try_parse_cached(text) is None
 
 
+@pytest.mark.parametrize(
+    "test", [" = 1", " not in ('x')", " is null", " has 'x'", "<field(a)", " within 1 km of (1, 2)"]
+)
+def test_a_template_serves_every_name_that_the_parser_reads_as_one(test: str) -> None:
+    words = {*re.findall(r"[a-z_]+", resources.files(filters).joinpath("filter.lark").read_text().lower())}
+    for name in (*sorted(words), "TRUE", "in.b", "b.1", "b.*", "é", "b é", "_"):
+        if (quick := try_parse_cached(name + test)) is not None:
+            assert quick == parse_filter(name + test)
+    assert try_parse_cached(f"time{test}") is not None
+
+
 def test_an_invalid_filter_is_still_rejected() -> None:
     with pytest.raises(ValidationError):
         parse_filter("a = 'x' and and")
@@ -199,7 +213,7 @@ def test_long_lists_of_all_lengths_share_a_template_and_equal_ones_are_one_objec
     trees = [cache.parse(f"b = {n} and a not in {tuple(range(30_000 + n // 2))}")[0] for n in range(3)]
     assert [len(tree.args[1].values) for tree in trees] == [30_000, 30_000, 30_001]
     assert trees[0].args[1] is trees[1].args[1]
-    assert len(cache._templates) == 2
+    assert len(cache._templates) == 3
 
 
 def test_a_shape_is_parsed_once_and_equal_predicates_are_one_object(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -221,7 +235,7 @@ def test_new_combinations_and_literals_do_not_evict_the_parsed_shapes(monkeypatc
     for number in range(200):
         text = "".join(f"a{name} = {number} {rng.choice(('and', 'or'))} " for name in rng.sample(range(20), 8))
         assert cache.parse(text + "b = 1") == (parse_filter(text + "b = 1"), 9.0)
-    assert len(parsed) == 21
+    assert len(parsed) == 1
     assert len(cache._plans) < 50
 
 
