@@ -108,7 +108,8 @@ class Stamp:
 
     def _substitute(self, values: Iterable[bytes], columns: Sequence[Column]) -> dict[bytes, ByteRows]:
         """Return a column for each of a form's values that has a placeholder."""
-        images, whole = {}, {}
+        images: dict[bytes, tuple[Callable[[Column], Column], Column]] = {}
+        whole: dict[bytes, tuple[Callable[[Any], bytes], Column]] = {}
         for (role, _, _), placeholder, column in zip(self._variables, self._placeholders, columns, strict=True):
             images |= {value_bytes(image([placeholder])[0]): (image, column) for image in role.images}
             whole[_encode_msgpack(placeholder)] = _encode_msgpack, column

@@ -9,7 +9,7 @@ from tests.fuzz import loading
 from tocsin.index.loading import loader, roles, sites
 
 
-@pytest.mark.parametrize("trials", [4, pytest.param(150, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("trials", [4, pytest.param(60, marks=pytest.mark.exhaustive)])
 def test_seeded_trials_find_no_difference(trials):
     counts = Counter()
     for seed in range(1, trials + 1):

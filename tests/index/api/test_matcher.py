@@ -16,9 +16,9 @@ from hypothesis import given, settings
 
 import tocsin
 from tests.support import strategies
+from tests.support.failing_builds import fail_builds
 from tocsin import Match, Matcher, PredicateResult, Subscription, ValidationError
 from tocsin.index.reference.oracle import as_score, best_matches
-from tocsin.index.segments.segment import Segment
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription, encode_event, encode_subscription
 
 NOON = datetime(2026, 5, 1, 12, tzinfo=UTC)
@@ -76,10 +76,7 @@ def test_interleaving_adds_and_matches_does_not_rebuild_large_segments(monkeypat
     matcher = Matcher()
     matcher.add_many((f"old{n}", f"n = {n}") for n in range(3000))
     assert len(matcher) == 3000
-    sizes, build = [], Segment.build
-    monkeypatch.setattr(
-        Segment, "build", lambda engine, some, *rest: sizes.append(len(some)) or build(engine, some, *rest)
-    )
+    sizes = fail_builds(monkeypatch, lambda _: False)
     for n in range(40):
         matcher.add(f"new{n}", f"n = {n}")
         matcher.remove(f"old{n}")
