@@ -6,14 +6,18 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
+import numpy as np
+
 from tocsin.index.engines import engine_named
-from tocsin.index.segments.digests import digests_of
+from tocsin.index.segments.digests import digests_of, row_digests
+from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
 from tocsin.stream.state.entry_reader import EntryReader, RecordGone
 from tocsin.stream.state.index_contents import AMBIGUOUS, IndexContents
 from tocsin.stream.state.store import StateStore
+from tocsin.stream.workers.bound_writes import bind_accepted
 from tocsin.stream.workers.entries import Entry
 from tocsin.stream.workers.indexer import check_engine
 
@@ -28,11 +32,13 @@ class Difference(NamedTuple):
     kind
         Whether the index lacks the id, has another version of it, or has an id that it should not have.
     subscription
-        What the index should hold; None if it should hold nothing.
+        What the index should hold; None if it should hold nothing, or if the id is in a ``table``.
     size
         The length of the entry's record in bytes.
     is_ahead
         Whether the entry has records beyond the indexed offsets, so that the difference is expected.
+    table
+        Missing subscriptions that were loaded in columns. The first of their differences has it for all.
     """
 
     id: str
@@ -40,6 +46,7 @@ class Difference(NamedTuple):
     subscription: Subscription | None
     size: int
     is_ahead: bool
+    table: StoredSubscriptions | None = None
 
 
 @dataclass(frozen=True, eq=False)
@@ -70,8 +77,10 @@ class Comparison:
         indexed = self.index.digests(list(expected))
         entries = self.store.get([id_ for id_, digest in expected.items() if indexed.get(id_) != digest])
         held = self.index.subscriptions([id_ for id_ in entries if indexed.get(id_, AMBIGUOUS) != AMBIGUOUS])
-        digests, differences = dict[bytes, int | None](), list[Difference]()
+        digests, differences = self._bind_missing({key: one for key, one in entries.items() if key not in indexed})
         for key, entry in entries.items():
+            if key in digests:
+                continue
             id_, present = key.decode(), held.get(key)
             wanted = self._wanted(id_, entry, present, expected.get(key))
             digests[key] = indexed[key] if wanted is not None and wanted is present else None
@@ -90,6 +99,17 @@ class Comparison:
         live = ([id_ for id_, digest in chunk.items() if digest is not None] for chunk in self.store.chunks())
         for ids in self.index.ids_except(live, advance):
             yield from self.store.unknown(ids)
+
+    def _bind_missing(self, entries: Mapping[bytes, Entry]) -> tuple[dict[bytes, int | None], list[Difference]]:
+        """Return the digests and the differences of those entries that can be loaded in columns."""
+        keys, records = list(entries), [entry.record or b"" for entry in entries.values()]
+        digests, differences = dict[bytes, int | None](), list[Difference]()
+        for rows, table, _ in bind_accepted(self.reader.settings.job.engine, keys, records):
+            for row, digest in zip(rows.tolist(), row_digests(table, np.arange(len(rows))).tolist(), strict=True):
+                digests[key := keys[row]] = digest
+                is_ahead, own = self._is_ahead(entries[key]), table if row == rows[0] else None
+                differences.append(Difference(key.decode(), "missing", None, len(records[row]), is_ahead, own))
+        return digests, differences
 
     def _wanted(self, id_: str, entry: Entry, present: Subscription | None, digest: int | None) -> Subscription | None:
         """Return the subscription that the index should hold. It is ``present`` itself if that is equal."""

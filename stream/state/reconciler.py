@@ -22,7 +22,6 @@ from tocsin.index.storage.directory import IndexDirectory
 from tocsin.index.storage.files import DamagedFile
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions import stems
-from tocsin.schemas.records import Subscription
 from tocsin.stream.common.offsets import Offsets, covers
 from tocsin.stream.common.wording import LogFunction, format_count
 from tocsin.stream.state.changelog import Changelog
@@ -251,8 +250,8 @@ class Reconciler:
         faults, examples = Counter[str](), list[str]()
         with no_garbage_collection():
             for group in _groups(differences):
-                segments += self._write({one.id: one.subscription for one in group if one.subscription is not None})
-                removed += (one.id for one in group if one.subscription is None)
+                segments += self._write(group)
+                removed += (one.id for one in group if one.kind == "deleted")
                 found = [one for one in group if not (is_expected or one.is_ahead)]
                 faults.update(one.kind for one in found)
                 examples += (one.id for one in found[: NAMED_IDS + 1])
@@ -262,13 +261,16 @@ class Reconciler:
         self.open_latest(self._advance)
         self._report(faults, examples)
 
-    def _write(self, subscriptions: dict[str, Subscription]) -> list[SegmentInfo]:
+    def _write(self, group: list[Difference]) -> list[SegmentInfo]:
+        subscriptions = {one.id: one.subscription for one in group if one.subscription is not None}
+        tables = [one.table for one in group if one.table is not None]
         job = self._source.reader.settings.job
         task = indexer.IndexTask(self._address, "", Decoding(), SpoolPlan("", 0), job.engine, shards=job.shards)
         options = replace(
             IN_EFFECT, warn=lambda text: self._log(f"warning: {text}"), advance=lambda _: self._advance(0)
         )
-        return [part.segment for part in indexer.write_shards(task, -1, subscriptions, options) if part.segment]
+        parts = indexer.write_shards(task, -1, subscriptions, options, tables)
+        return [part.segment for part in parts if part.segment]
 
     def _report(self, faults: Counter[str], examples: list[str]) -> None:
         if faults:

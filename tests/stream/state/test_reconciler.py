@@ -17,8 +17,8 @@ from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.driver import auditor
 from tocsin.stream.startup import preparation
-from tocsin.stream.state import changelog, subscription_state
-from tocsin.stream.state.entry_reader import Unsupported
+from tocsin.stream.state import changelog, reconciler, subscription_state
+from tocsin.stream.state.entry_reader import EntryReader, Unsupported
 from tocsin.stream.state.reconciler import REPAIRED
 from tocsin.stream.state.store import FILE, POSITION_KEY, Position, StateStore
 from tocsin.stream.workers.entries import Entry, encode_entry
@@ -84,6 +84,20 @@ def test_two_failures_during_an_import_lose_nothing(pair, monkeypatch):
     follow(second)
     assert second.filters() == first.filters() == FILTERS | imported
     assert repairs(first) == repairs(second) == []
+
+
+def test_a_standby_loads_subscriptions_of_one_shape_in_columns(pair, monkeypatch):
+    active, standby = pair
+    imported = {f"s{n}": f"m = {n} and t has all ('w{n}')" for n in range(100)}
+    for id_, text in imported.items():
+        active.write(id_, text)
+    active.catch_up()
+    decoded, read = [], EntryReader.read
+    monkeypatch.setattr(EntryReader, "read", lambda self, id_, entry: decoded.append(id_) or read(self, id_, entry))
+    monkeypatch.setattr(reconciler, "SEGMENT_SUBSCRIPTIONS", 40)
+    follow(standby)
+    assert standby.filters() == active.filters() == FILTERS | imported
+    assert (sorted(decoded), repairs(standby)) == (sorted(FILTERS), [])
 
 
 def test_a_standby_follows_an_update_that_only_a_rebuild_accepts(pair):
