@@ -91,6 +91,12 @@ def test_a_value_that_is_at_no_site_gets_a_template_for_each_of_its_values():
     assert sorted(bind(bodies)) == [list(range(0, 80, 2)), list(range(1, 80, 2))]
 
 
+def test_ranges_across_midnight_and_within_a_day_have_different_templates():
+    hours = ["22 and 2", "3 and 21"]
+    bodies = [{"filter": f"a = {row + 100} and hour(at) between {hours[row % 2]}"} for row in range(80)]
+    assert sorted(bind(bodies)) == [list(range(0, 80, 2)), list(range(1, 80, 2))]
+
+
 def test_the_callers_check_sees_each_topic():
     bodies = [{"filter": f"a = {row}", "topic": f"t{row % 3}"} for row in range(60)]
     assert bind(bodies, accepts=lambda one: one.topic != "t0") == [[row for row in range(60) if row % 3]]
