@@ -117,7 +117,10 @@ class DestinationChecks:
 
     def partitions(self, topic: str) -> int:
         """Return a topic's number of partitions, or 0 if it accepts nothing."""
-        return self._describe(topic, PARTITIONS_SECONDS).partitions
+        found = self._describe(topic, PARTITIONS_SECONDS)
+        if found.problem and topic not in self._fresh:  # or `check` would admit a record that has no partition
+            found = self._describe(topic, 0.0)
+        return found.partitions
 
     def needs_flush(self, topic: str, size: int) -> bool:
         """Count a record, and return whether the producer must be flushed before it.

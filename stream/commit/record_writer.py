@@ -158,8 +158,9 @@ class RecordWriter:
         """End the wait for a destination that has been deleted. The producer would take it for a new topic."""
         if self._checks.is_in_use and time.monotonic() - self._watched_at >= WATCH_SECONDS:
             self._watched_at = time.monotonic()
-            for cause in self._checks.blame(self._reports).values():
-                raise KafkaException(KafkaError(KafkaError._UNKNOWN_TOPIC, cause))
+            if blamed := self._checks.blame(self._reports):
+                self._reports.update(blamed)  # the topic may be back when `blame` looks again
+                raise KafkaException(KafkaError(KafkaError._UNKNOWN_TOPIC, next(iter(blamed.values()))))
 
     def _forward(self, key: bytes | None, row: bytes) -> None:
         name, ids, original = split_forwarded(row)

@@ -22,6 +22,7 @@ from tests.support.stream.routing import Record, as_record, draw_records
 from tests.support.waiting import wait_for
 from tocsin.stream.client.dead_letters import decode_dead_letter
 from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.commit.record_writer import RecordWriter
 from tocsin.stream.commit.run_claim import RunClaim
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_topics
@@ -165,6 +166,24 @@ def test_a_destination_that_changes_while_the_job_runs_stops_no_other(broker, mo
     assert [router.read(name) for name in names] == [sent[2:], [*sent[:2], sent[3]], sent]
 
 
+def test_a_destination_that_returns_while_its_transaction_is_given_up_stops_no_other(broker, monkeypatch):
+    router, blame = Router(broker.bootstrap_servers, "job.commit=driver"), RecordWriter.blame
+    router.create(stays={}, returns={})
+    sent = [Record(b"k", b"v", (), NOW)]
+
+    def blame_after_the_return(writer):
+        monkeypatch.undo()
+        router.create(returns={})
+        return blame(writer)
+
+    with router.start():
+        router.output.topics.destinations().refresh([f"{router.prefix}returns"])  # the producer does not know it yet
+        router.delete("returns")
+        monkeypatch.setattr(RecordWriter, "blame", blame_after_the_return)
+        assert router.forward(["returns", "stays"], sent) == {}
+    assert router.read("returns") == router.read("stays") == sent
+
+
 def test_a_job_that_notifies_checks_prefixes_and_places_unmatched_records_like_java(broker):
     router = Router(broker.bootstrap_servers, forwards=False)
     router.create(a={})
@@ -180,6 +199,19 @@ def test_a_job_that_notifies_checks_prefixes_and_places_unmatched_records_like_j
         assert client.notification_topics(None, True)[1:] == [f"{router.prefix}a", f"{router.prefix}b"]
     assert router.read("rest") == sent
     assert [len(committed(router.settings, router.prefix + name)) for name in "ab"] == [1, 2]
+
+
+@pytest.mark.exhaustive
+def test_the_first_unmatched_record_after_a_repair_is_placed_like_java(broker):
+    router, sent = Router(broker.bootstrap_servers, forwards=False), Record(b"k0", b"v", (), NOW)
+    assert partition_of(sent.key, "murmur2", 3) != partition_of(sent.key, "consistent", 3)
+    batch = rows.record_batch(Kind.UNMATCHED, [sent.key], [msgspec.msgpack.encode(router.original(sent, 0))])
+    with router.start():
+        router.delete("rest")
+        assert router.commit(batch) == {"destination.missing": 1}
+        router.create(rest={})
+        assert router.commit(batch) == {}
+    assert router.read("rest") == [sent]
 
 
 def test_stored_subscriptions_mix_no_alerts_with_records_and_the_ids_header_cannot_be_forged(broker):
