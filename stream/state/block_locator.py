@@ -64,6 +64,11 @@ class _Run:
         """The number of blocks that exist."""
         return len(self.numbers) - self.dropped
 
+    @property
+    def listed_checksum(self) -> int:
+        """The checksum in the table ``runs``. It covers the file and the counts in the row."""
+        return zlib.crc32(b"%d %d" % (len(self.numbers), self.dropped), self.checksum)
+
 
 class BlockLocator:
     """The runs of a database, in the order of their blocks. Without a folder they stay in memory."""
@@ -80,7 +85,7 @@ class BlockLocator:
         self._saved_rows = self._db.execute("SELECT * FROM runs ORDER BY rowid").fetchall()
         try:
             self._saved = [self._map(*row) for row in self._saved_rows]
-        except (FileNotFoundError, ValueError):
+        except (FileNotFoundError, TypeError, ValueError):
             return False
         self._runs = list(self._saved)
         return True
@@ -146,7 +151,7 @@ class BlockLocator:
             run.dropped = dropped
 
     def _rows(self) -> list[tuple[str, int, int, int]]:
-        return [(run.name, len(run.numbers), run.dropped, run.checksum) for run in self._runs]
+        return [(run.name, len(run.numbers), run.dropped, run.listed_checksum) for run in self._runs]
 
     def _merge_runs(self) -> None:
         """Merge neighbours until each run is more than twice as large as the next, or both do not fit in one."""
@@ -183,22 +188,24 @@ class BlockLocator:
         """Move a new run from memory to a file."""
         if run.name or self._folder is None:
             return
-        name, checksum, self._has_garbage = f"{PREFIX}{secrets.token_hex(8)}{SUFFIX}", 0, True
+        name, self._has_garbage = f"{PREFIX}{secrets.token_hex(8)}{SUFFIX}", True
+        run.checksum = 0
         with (self._folder / name).open("xb") as file:
             for array in (run.numbers, run.hashes, run.places):
                 file.write(array.data)
-                checksum = zlib.crc32(array.data, checksum)
-        mapped = self._map(name, len(run.numbers), run.dropped, checksum)
+                run.checksum = zlib.crc32(array.data, run.checksum)
+        mapped = self._map(name, len(run.numbers), run.dropped, run.listed_checksum)
         run.numbers, run.hashes, run.places = mapped.numbers, mapped.hashes, mapped.places
-        run.name, run.checksum = name, checksum
+        run.name = name
 
     def _map(self, name: str, blocks: int, dropped: int, checksum: int) -> _Run:
         data = np.asarray(np.memmap(Path(self._folder or "", name), np.uint8, "r"))
-        if zlib.crc32(data.data) != checksum:
-            raise ValueError(f"{name} is damaged")
         start = 8 * blocks
         numbers, hashes, places = np.split(data, [start, start + (len(data) - start) // 6 * 4])
-        return _Run(numbers.view("<i8"), hashes.view("<u4"), places.view("<u2"), dropped, name, checksum)
+        run = _Run(numbers.view("<i8"), hashes.view("<u4"), places.view("<u2"), dropped, name, zlib.crc32(data.data))
+        if run.listed_checksum != checksum:
+            raise ValueError(f"{name} is damaged")
+        return run
 
     def _delete_unused(self) -> None:
         used = {run.name for run in (*self._runs, *self._saved)}

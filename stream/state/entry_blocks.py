@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import sqlite3
+import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from tocsin.stream.state import block_locator
-from tocsin.stream.state.block_format import BLOCK_ENTRIES, Block, encode_blocks
+from tocsin.stream.state.block_format import BLOCK_ENTRIES, Block, DamagedBlock, encode_blocks
 from tocsin.stream.state.block_locator import BlockLocator
 from tocsin.stream.state.entry_columns import EntryColumns
 from tocsin.stream.workers.entries import Entry
@@ -18,7 +19,7 @@ SCHEMA = f"""
     CREATE TABLE IF NOT EXISTS removals (number INTEGER PRIMARY KEY, slots BLOB NOT NULL);
     {block_locator.SCHEMA}
 """
-"""``slots`` is a little-endian bit set of the slots that are removed from a block."""
+"""``slots`` is a little-endian bit set of the slots that are removed from a block, after a CRC-32 of both columns."""
 
 BLOCKS_AT_ONCE = 256
 
@@ -57,6 +58,11 @@ class EntryBlocks:
                 batch = {}
         self.locator.add(batch)
 
+    def check_removals(self) -> None:
+        """Raise `DamagedBlock` if a removal is damaged. One with a wrong number would never be read."""
+        for number, slots in self._db.execute("SELECT number, slots FROM removals"):
+            _decode_mask(number, slots)
+
     def last_number(self) -> int:
         """Return the highest number of a block, or 0. A later block gets a higher one."""
         return int(self._db.execute("SELECT max(number) FROM blocks").fetchone()[0] or 0)
@@ -92,8 +98,8 @@ class EntryBlocks:
             masks[number, size] = masks.get((number, size), 0) | 1 << place
         for (number, size), new in masks.items():
             row = self._db.execute("SELECT slots FROM removals WHERE number = ?", [number]).fetchone()
-            mask = new | (0 if row is None else int.from_bytes(row[0], "little"))
-            self._db.execute("REPLACE INTO removals VALUES (?, ?)", (number, mask.to_bytes(-(-size // 8), "little")))
+            mask = new | (0 if row is None else _decode_mask(number, row[0]))
+            self._db.execute("REPLACE INTO removals VALUES (?, ?)", (number, _encode_mask(number, mask)))
             if 2 * mask.bit_count() > size:
                 self._sparse.add(number)
 
@@ -129,7 +135,21 @@ class EntryBlocks:
 
     def _select(self, condition: str, *numbers: int) -> list[tuple[int, Block, int]]:
         rows = self._db.execute(f"{_SELECT} WHERE {condition}", numbers)
-        return [(number, Block(data), int.from_bytes(slots or b"", "little")) for number, data, slots in rows]
+        return [(number, Block(data), _decode_mask(number, slots)) for number, data, slots in rows]
+
+
+def _encode_mask(number: int, mask: int) -> bytes:
+    bits = mask.to_bytes(-(-mask.bit_length() // 8), "little")
+    return zlib.crc32(b"%d %b" % (number, bits)).to_bytes(4, "little") + bits
+
+
+def _decode_mask(number: int, slots: object) -> int:
+    if slots is None:
+        return 0
+    mask = int.from_bytes(slots[4:], "little") if isinstance(slots, bytes) else 0
+    if slots != _encode_mask(number, mask):
+        raise DamagedBlock("the removals of a block are damaged")
+    return mask
 
 
 def _places(ids: list[bytes], wanted: list[bytes]) -> list[int]:

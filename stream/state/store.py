@@ -99,9 +99,10 @@ class StateStore:
             self._db = sqlite3.connect(self._file, check_same_thread=False)
             self._db.executescript(SCHEMA)
             self._rows, self._blocks = EntryRows(self._db), EntryBlocks(self._db, self._folder)
-            for table in ("entries", "removals"):  # the blocks have checksums
+            for table in ("entries", "removals", "runs", "status"):  # the blocks have checksums
                 if self._db.execute(f"PRAGMA quick_check({table})").fetchall() != [("ok",)]:
                     raise sqlite3.DatabaseError(f"the table {table} is damaged")
+            self._blocks.check_removals()
             row = self._db.execute("SELECT status FROM status").fetchone()
             found = Status(fingerprint=Fingerprint()) if row is None else _status_decoder.decode(row[0])
             self.status = found if isinstance(found, Status) else found[1]
@@ -118,6 +119,8 @@ class StateStore:
     def _upgrade(self) -> None:
         """Give the entries of an earlier release unknown digests, so that the next comparison reads and packs them."""
         if "digest" not in [name for _, name, *_ in self._db.execute("PRAGMA table_info(entries)")]:
+            if not self._db.in_transaction:  # sqlite3 would commit the new column at once
+                self._db.execute("BEGIN")
             self._db.execute("ALTER TABLE entries ADD COLUMN digest INTEGER DEFAULT 0")
         self.recount()
         self.mark_checked()

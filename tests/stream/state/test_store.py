@@ -216,3 +216,42 @@ def test_earlier_releases_cannot_decode_the_status_and_so_replace_the_file(tmp_p
     StateStore(tmp_path).close()
     with closing(sqlite3.connect(tmp_path / FILE)) as db, pytest.raises(msgspec.DecodeError):
         msgspec.json.decode(db.execute("SELECT status FROM status").fetchone()[0], type=Status)
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        "UPDATE runs SET blocks = blocks - 1",
+        "UPDATE runs SET dropped = 3",
+        "UPDATE runs SET name = NULL",
+        "UPDATE removals SET slots = CAST(substr(slots, 1, length(slots) - 1) || x'02' AS BLOB)",
+        "UPDATE removals SET slots = 'text'",
+        "UPDATE removals SET number = 2",
+        *(f"{table} loses a row" for table in ("runs", "removals")),
+    ],
+)
+def test_damage_beside_the_blocks_neither_hides_nor_revives_an_entry(damage, tmp_path):
+    entries = dict(keyword_entries(ids := IDS[:12], 0, random.Random(1)))
+    with closing(StateStore(tmp_path)) as store, store.transaction():
+        store.status.topic = "state"
+        store.put(entries.items(), 0)
+        store.delete(ids[:1])
+    with closing(sqlite3.connect(tmp_path / FILE)) as db, db:
+        page = db.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", damage.split()[:1]).fetchone()
+        if page is None:
+            db.execute(damage)
+    if page is not None:
+        data = bytearray((tmp_path / FILE).read_bytes())
+        data[(page[0] - 1) * 1024 + 4] -= 1  # the page's number of cells
+        (tmp_path / FILE).write_bytes(data)
+    with closing(StateStore(tmp_path)) as store:  # without a topic, the job restores everything
+        assert store.get(ids) == ({id_: entries[id_] for id_ in ids[1:]} if store.status.topic else {})
+
+
+def test_an_interrupted_upgrade_leaves_the_table_as_the_earlier_release_writes_it(tmp_path, monkeypatch):
+    downgrade(tmp_path)
+    monkeypatch.setattr(StateStore, "recount", lambda self: self.close() or kill())
+    with pytest.raises((Killed, TocsinError)):
+        StateStore(tmp_path)
+    with closing(sqlite3.connect(tmp_path / FILE)) as db:
+        assert db.execute("REPLACE INTO entries VALUES (?, ?, ?)", (b"s", b"", None)).rowcount == 1
