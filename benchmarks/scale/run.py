@@ -11,7 +11,8 @@ micro-batches ahead of it, on the same cores. The steps:
 5. Look subscriptions up with a new client: in the index, and then without it, for a limited time.
 
 Memory is the peak during steps 1 and 2, and again from the moment that the restarted job is ready. The files are in the
-temporary folder (``TMPDIR``); allow 300 bytes per subscription. The results are stored after each step.
+temporary folder (``TMPDIR``); allow 300 bytes per subscription. The results are stored after each step, and a
+failed run keeps its logs. The broker does not compact the topics, which have no replaced records to speak of.
 
 Command: ``python -m benchmarks.scale [--minutes 60] [--size 100000000] [--reserve-gb 8] [--merge-minutes 10]
 [--backlog-seconds 20] [--copy-seconds 60]``
@@ -57,6 +58,9 @@ UPDATES, LOOKUPS = 30, 30
 SILENCE_SECONDS = 600.0
 PROGRESS_SECONDS = 15.0
 
+NO_COMPACTION = "log.cleaner.min.compaction.lag.ms=86400000"
+"""The embedded broker's cleaner would rewrite gigabytes for every 600,000 distinct keys, on the job's cores."""
+
 
 class Outcome(msgspec.Struct):
     """The figures of one run. ``cpu_us`` is the CPU time per subscription of the load and its merges, by process."""
@@ -98,9 +102,22 @@ def main(argv: Sequence[str] | None = None) -> None:
     )
     options = parser.parse_args(argv)
     require_folder(RESULTS)
-    with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as folder, Broker(Path(folder, "broker")) as broker:
-        outcome = measure(broker, Path(folder), options)
+    with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name:
+        folder = Path(name)
+        try:
+            with Broker(folder / "broker", log=folder / "broker.log", properties=NO_COMPACTION) as broker:
+                outcome = measure(broker, folder, options)
+        except Exception:
+            _keep_logs(folder)
+            raise
     print(msgspec.json.format(msgspec.json.encode(outcome)).decode())
+
+
+def _keep_logs(folder: Path) -> None:
+    kept = tempfile.mkdtemp(prefix="tocsin-scale-logs-")
+    for log in folder.glob("*.log"):
+        shutil.move(log, kept)
+    print(f"the logs are in {kept}", flush=True)
 
 
 def measure(broker: Broker, folder: Path, options: argparse.Namespace) -> Outcome:
@@ -116,6 +133,8 @@ def measure(broker: Broker, folder: Path, options: argparse.Namespace) -> Outcom
     with BenchJob(broker.bootstrap_servers, folder, "job.top=0") as job, Usage(job.pid) as usage:
         before = _cpu_seconds(usage, broker)
         _load(job, workload, options, outcome)
+        outcome.peak_megabytes = usage.peak_megabytes
+        report(f"loaded {outcome.subscriptions:,} in {outcome.load_seconds:.0f} s, limited by {outcome.limited_by}")
         _await_merges(job, 60 * options.merge_minutes, outcome)
         outcome.cpu_us = {
             role: 1e6 * used / workload.size for role, used in (_cpu_seconds(usage, broker) - before).items()
@@ -130,7 +149,7 @@ def measure(broker: Broker, folder: Path, options: argparse.Namespace) -> Outcom
     _publish(restarted, workload.events(1, TOP))
     began = time.monotonic()
     with restarted as job, Usage(job.pid) as usage:
-        job.await_lag(0)
+        _await_events(job)
         outcome.restart_seconds = time.monotonic() - began
         report(f"restarted in {outcome.restart_seconds:.0f} s")
         outcome.checked_matches, outcome.counted_matches = _check(job, workload), workload.matches
@@ -155,11 +174,15 @@ def _load(job: BenchJob, workload: KeywordLoad, options: argparse.Namespace, out
     """Publish subscriptions until a limit is reached, and wait for the job to index the last of them."""
     index, topic = Path(job.settings.job.index_dir), job.settings.topics.subscriptions
     producer = Producer(clients.producer(job.settings) | {"linger.ms": 50, "delivery.report.only.error": True})
-    began = printed = time.monotonic()
+    began = printed = advanced = time.monotonic()
+    indexed = 0
     while True:
         job.check()
         seconds, manifest, free = time.monotonic() - began, latest(index), shutil.disk_usage(index).free / 1e9
-        indexed = sum(manifest.absorbed.values())
+        if (total := sum(manifest.absorbed.values())) > indexed:
+            indexed, advanced = total, time.monotonic()
+        elif time.monotonic() > advanced + SILENCE_SECONDS:
+            raise TocsinError(f"the job has stopped indexing at {indexed:,} of {workload.size:,} subscriptions")
         if time.monotonic() > printed + PROGRESS_SECONDS:
             printed, segments = time.monotonic(), len(manifest.segments)
             outcome.minutes_and_sizes.append((round(seconds / 60, 2), indexed))
@@ -238,8 +261,17 @@ def _match(job: BenchJob, events: Sequence[bytes]) -> float:
     """Return the seconds from publishing events until they are committed."""
     began = time.monotonic()
     _publish(job, events)
-    job.await_lag(0)
+    _await_events(job)
     return time.monotonic() - began
+
+
+def _await_events(job: BenchJob) -> None:
+    began = time.monotonic()
+    while lag := job.lag():
+        job.check()
+        if time.monotonic() > began + SILENCE_SECONDS:
+            raise TocsinError(f"{lag:,} events are still waiting after {SILENCE_SECONDS:g} s")
+        time.sleep(0.1)
 
 
 def _check(job: BenchJob, workload: KeywordLoad) -> int:
