@@ -76,28 +76,37 @@ class BackgroundMerge:
         self._engine = engine
         self._thread: threading.Thread | None = None
         self._has_begun = False
+        # Not Thread.join: before Python 3.13, interrupting it makes a running thread count as stopped.
+        self._ended = threading.Event()
 
     def poll(self) -> bool:
         """Return whether the merge has ended."""
         if not self._has_begun:
             try:
-                self._thread = _threads.try_start(self._merge)
+                self._thread = _threads.try_start(self._run)
                 self._has_begun = self._thread is not None
             except RuntimeError:  # the process can start no thread
                 self.finish()
-        return self._has_begun and not (self._thread and self._thread.is_alive())
+        return self._ended.is_set()
 
     def finish(self) -> None:
         """Wait for the merge, or run it in this thread if it has not begun."""
         if not self._has_begun:
             self._merge()
+            self._ended.set()
             self._has_begun = True
         self.join()
 
     def join(self) -> None:
         """Wait for the thread, if there is one. Unlike the other methods, this needs no lock."""
-        if self._thread is not None:
-            self._thread.join()
+        if self._thread is not None and not self._ended.is_set():  # in a forked child, the event's lock may be held
+            self._ended.wait()
+
+    def _run(self) -> None:
+        try:
+            self._merge()
+        finally:
+            self._ended.set()
 
     def _merge(self) -> None:
         inputs = [(live.segment, live.dead) for live in self.inputs.values()]

@@ -1,6 +1,7 @@
 """A `Matcher` merges on a thread, which holds up no match and no exit. A save and a fork wait for it."""
 
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -104,6 +105,23 @@ def test_a_failed_merge_is_reported_once_and_later_merges_still_run_in_the_backg
     assert len(matcher._index.running_merges) == 1
     matcher._index.await_merges()
     assert sizes(matcher) == [FACTOR + 1]
+
+
+def test_an_interrupted_wait_leaves_the_merge_running(resume):
+    matcher = add_segments()
+    [merge] = matcher._index.running_merges
+    previous = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    timer = threading.Timer(0.05, signal.pthread_kill, (threading.get_ident(), signal.SIGUSR1))
+    try:
+        with pytest.raises(KeyboardInterrupt):  # noqa: PT012 (the signal may come before the wait)
+            timer.start()
+            merge.join()
+    finally:
+        signal.signal(signal.SIGUSR1, previous)
+    assert not merge.poll()
+    resume()
+    matcher._index.await_merges()
+    assert sizes(matcher) == [FACTOR]
 
 
 def test_without_threads_merges_run_in_the_calling_thread(monkeypatch):
