@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -46,6 +46,10 @@ class MergeScheduler:
         """Return whether `advance` has the result of a merge to apply."""
         return any(merge.poll() for merge in self.running)
 
+    def has_due_merges(self, segments: Sequence[LiveSegment]) -> bool:
+        """Return whether the policy would merge or rewrite some segments that no running merge has."""
+        return bool(self._plan(segments))
+
     def advance(self, segments: Sequence[LiveSegment], warn: Warn) -> list[LiveSegment]:
         """Return the segments after the finished merges and the small ones, and start the others that are due.
 
@@ -77,10 +81,8 @@ class MergeScheduler:
 
     def _run_due_merges(self, segments: Segments, warn: Warn) -> bool:
         """Run or start the merges that are due. Return whether the segments have changed."""
-        busy = {name for merge in self.running for name in merge.inputs}
-        idle = stats_of(live.entry for name, live in segments.items() if name not in busy)
         has_changed = False
-        for plan in merge_policy.plan([replace(stat, shard=0) if stat.shard else stat for stat in idle], LEVEL_ZERO):
+        for plan in self._plan(segments.values()):
             inputs = [segments[name] for name in plan.inputs]
             if _count_live(inputs) > SMALL_MERGE:
                 self._start(inputs)
@@ -91,6 +93,11 @@ class MergeScheduler:
             segments |= {live.segment.info.name: live for live in open_segments(self._engine, merged)}
             has_changed = True
         return has_changed
+
+    def _plan(self, segments: Iterable[LiveSegment]) -> list[merge_policy.MergePlan]:
+        busy = {name for merge in self.running for name in merge.inputs}
+        idle = stats_of(live.entry for live in segments if live.segment.info.name not in busy)
+        return merge_policy.plan([replace(stat, shard=0) if stat.shard else stat for stat in idle], LEVEL_ZERO)
 
     def _start(self, inputs: list[LiveSegment]) -> None:
         """Start a merge, unless it has failed before or must wait until another has ended."""
