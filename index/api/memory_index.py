@@ -199,9 +199,9 @@ class MemoryIndex:
         return list(self._merges.running)
 
     def await_merges(self) -> None:
-        """Index the tail, rewrite the segments of earlier word rules, and wait until no merge is running or due."""
+        """Index the tail, and wait until no merge is running or due."""
         self.snapshot()
-        if any(live.segment.info.outdated for live in self._snapshot.segments):
+        if self._merges.has_due_merges(self._snapshot.segments):  # loading plans none
             self.settled, self._snapshot = None, self._successor((), [], self.failures)
         while self._merges.running:
             self._merges.running[0].finish()
