@@ -150,6 +150,15 @@ def test_programs_that_load_add_and_save_leave_few_segments(tmp_path):
     assert sorted(entry.alive for entry in latest(tmp_path).segments) == [1, 1, FACTOR]
 
 
+def test_a_save_without_changes_merges_the_segments_that_were_loaded(tmp_path, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(merge_scheduler.merge_policy, "plan", lambda *_: [])
+        add_segments().save(tmp_path)
+    assert len(latest(tmp_path).segments) == FACTOR
+    Matcher.load(tmp_path).save(tmp_path)
+    assert [entry.alive for entry in latest(tmp_path).segments] == [FACTOR]
+
+
 def test_a_save_after_many_removals_leaves_them_out(tmp_path):
     matcher = Matcher()
     matcher.add_many(dict.fromkeys(IDS, "a = 1"))
