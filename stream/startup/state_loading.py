@@ -26,7 +26,6 @@ from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topic_identity import TopicIdentity
 from tocsin.stream.state.barrier import Barrier
-from tocsin.stream.state.body_check import read_no_body, require_no_body_reader
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.entry_reader import EntryReader
 from tocsin.stream.state.index_label import write_label
@@ -35,9 +34,7 @@ from tocsin.stream.state.resolver import Advance
 from tocsin.stream.state.seeding import merge_positions, with_subscriptions
 from tocsin.stream.state.store import IDS_AT_ONCE, Position, StateStore, Status
 from tocsin.stream.state.subscription_state import Maintenance, SubscriptionState
-from tocsin.stream.state.summary import split_records
 from tocsin.stream.workers.entries import Entry
-from tocsin.stream.workers.routing_rules import RoutingRules
 
 PROGRESS_SECONDS = 5.0
 
@@ -96,9 +93,6 @@ class StateLoader:
                 changelog.put_position(store.status.position)
                 changelog.flush()
             store.status.reconciled &= not store.status.position.rebuilding
-        if RoutingRules.of(self.settings).hides_body:
-            with store.transaction():
-                require_no_body_reader(store, self._reader, self._log_progress("checking the accepted subscriptions"))
         failpoints.reach("startup.restored")
         maintenance = Maintenance(end, lambda: self.ends.of(self.source.topic), self.state_end, retention_seconds)
         barrier = Barrier(lambda: self.ends.of_all_records(self.source.topic))
@@ -122,15 +116,13 @@ class StateLoader:
 
     def restore(self, store: StateStore, observe: Callable[[list[Message]], None] = lambda _: None) -> None:
         """Bring the local copy up to date with the state topic, inside a transaction of the store."""
-        hides_body = RoutingRules.of(self.settings).hides_body
-        store.status.reads_no_body &= hides_body
         if self.topic is None:
             store.status.topic = ""  # from now on, the database differs from any state topic
             return
         name, end = self.topic.topic, self.state_end()
         if store.status.topic != self.topic.topic_text or store.status.restored > end:
             store.clear()
-            store.status = Status(self.topic.topic_text, reconciled=True, reads_no_body=hides_body)
+            store.status = Status(self.topic.topic_text, reconciled=True)
         for records in self.read(name, 0, store.status.restored, end):
             try:
                 store.restore(records)
@@ -139,8 +131,6 @@ class StateLoader:
                     f"the state topic {name} has a record that the job did not write ({error}); set topics.state to "
                     f"a topic that nothing else uses"
                 ) from error
-            if store.status.reads_no_body:  # another instance, with other settings, may have accepted them
-                store.status.reads_no_body = read_no_body(split_records(records)[1], self._reader)
             observe(records)
         store.status.restored = end
 

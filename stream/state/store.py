@@ -318,7 +318,7 @@ class StateStore:
         """Delete all entries."""
         self._rows.clear()
         self._blocks.clear()
-        self.status.fingerprint, self.status.reads_no_body = Fingerprint(), False
+        self.status.fingerprint = Fingerprint()
         self.status.checked = self.status.checked_blocks = self.status.packed = 0
 
     def chunks(self, after_row: int = 0, after_block: int = 0) -> Iterator[Digests]:

@@ -73,8 +73,6 @@ class Status(msgspec.Struct):
         The entries up to this row number, and up to this block number, are known to be in the index.
     packed
         No block can hold an entry up to this row number.
-    reads_no_body
-        Whether it is known that no subscription reads the body of an event. See `tocsin.stream.state.body_check`.
     """
 
     topic: str = ""
@@ -85,7 +83,6 @@ class Status(msgspec.Struct):
     checked: int = 0
     checked_blocks: int = 0
     packed: int = 0
-    reads_no_body: bool = False
 
 
 _position_decoder = msgspec.msgpack.Decoder(Position)

@@ -1,5 +1,6 @@
 """A job forwards records byte for byte in every commit mode, with shards, and across a takeover."""
 
+import time
 from contextlib import ExitStack, closing
 
 import pytest
@@ -20,7 +21,8 @@ from tocsin.stream.sampling.rematch import Position, rematch
 
 pytestmark = pytest.mark.exhaustive
 
-RECORDS = draw_records(400)
+RECORDS = draw_records(400, millis=1_000 * int(time.time()))
+"""The broker would delete records that are older than its retention."""
 
 
 class Routing:

@@ -294,28 +294,6 @@ def test_a_restart_does_not_read_the_state_of_a_bulk_load_again(pair, monkeypatc
     assert (keys, len(active.filters()), repairs(active)) == ([POSITION_KEY], 6, [])
 
 
-def test_a_job_that_leaves_bodies_undecoded_refuses_a_subscription_that_reads_them(pair, monkeypatch):
-    active, standby = pair
-    undecoded = {"events.format": "bytes"}
-    for id_ in FILTERS:
-        active.write(id_, "\"$key\" = 'k'" if id_ == "a" else None)
-    active.catch_up()
-    active.start(**undecoded)
-    with monkeypatch.context() as patch:  # only the first start reads the entries
-        patch.setattr(StateStore, "chunks", None)
-        active.start(**undecoded)
-    active.stop()
-    standby.start()
-    standby.clock = active.clock
-    standby.write("body", "m = 1")
-    standby.catch_up()
-    for instance in (active, standby):
-        with pytest.raises(
-            TocsinError, match=r"'body' would no longer match.*'m' is in the body.*earlier events.format"
-        ):
-            instance.start(**undecoded)
-
-
 def test_index_verify_compares_with_the_state_and_skips_later_changes(pair):
     active, _ = pair
     options = {
