@@ -112,9 +112,11 @@ class _Visitor:
     def visit_subscription(self, s: Subscription) -> Subscription:
         if s.mode != "threshold":  # there, the weights decide the structure of the score
             self._weights = dict.fromkeys(("weights", "weight"), roles.WEIGHT)
+        expression = self._visit_node(s.expression, 0)
+        self._weights = {}  # a scope is encoded as filter text, which spells them differently from JSON
         return replace(
             s,
-            expression=self._visit_node(s.expression, 0),
+            expression=expression,
             scope=None if s.scope is None else self._visit_node(s.scope, 0),
             **self._visit_fields(s, {"priority": roles.PRIORITY}),
             **self._visit_fields(s, {"not_before": roles.VALIDITY, "not_after": roles.VALIDITY}),

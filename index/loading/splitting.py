@@ -1,7 +1,7 @@
 r"""Splits JSON subscription records into shapes and columns of literals.
 
 A record's *shape* is its text with a marker byte in place of each *literal*: a number, or the content of a string.
-Inside ``filter`` and ``scope``, the literals are those of the filter language::
+Inside the record's own ``filter`` and ``scope``, the literals are those of the filter language::
 
     record    {"filter":"symbol = 'ACME' and price > 9.5","priority":2}
     shape     {"filter":"symbol = '\1' and price > \3","priority":\2}
@@ -36,6 +36,7 @@ _FILTER_FIELDS: Final = 2
 
 _QUOTE, _APOSTROPHE, _BACKTICK, _BACKSLASH, _COLON, _COMMA, _DOT, _MINUS, _SLASH, _STAR = b"\"'`\\:,.-/*"
 _ZERO, _NINE, _LOWER_A, _LOWER_E, _LOWER_N, _LOWER_U, _LOWER_Z, _UNDERSCORE, _SPACE, _LINE_FEED = b"09aenuz_ \n"
+_OPENERS, _CLOSERS = tuple(b"{["), tuple(b"}]")
 
 _decode = msgspec.json.Decoder().decode
 
@@ -153,8 +154,9 @@ def _split_number(data, at, stop, shapes, s, literals, t):  # type: ignore[no-un
         dots += data[end] == _DOT
         end += 1
     is_padded = data[at] == _ZERO and at + 1 < end and data[at + 1] != _DOT
-    has_exponent = end < stop and data[end] | 32 == _LOWER_E
-    if is_padded or has_exponent or dots > 1 or data[end - 1] == _DOT or end - at > _MAX_NUMBER_BYTES:
+    following = _character(data, end, stop)[0]
+    continues = following | 32 == _LOWER_E or _is_digit(following)  # with an exponent or an escaped digit
+    if is_padded or continues or dots > 1 or data[end - 1] == _DOT or end - at > _MAX_NUMBER_BYTES:
         return end, _copy(data, at, end, shapes, s), t
     shapes[s] = INTEGER + dots
     t = _copy(data, at, end, literals, t)
@@ -217,7 +219,7 @@ def _split(data, offsets, names, name_start, shapes, shape_start, literals, lite
         markers = 0
         for place in range(at, stop):
             markers += STRING <= data[place] <= FLOAT
-        field = -1  # of the value that comes next
+        field, depth = -1, 0  # of the value that comes next
         while at < stop and markers == 0:
             c = data[at]
             if _is_digit(c):
@@ -227,6 +229,7 @@ def _split(data, offsets, names, name_start, shapes, shape_start, literals, lite
             s, at = s + 1, at + 1
             if c != _QUOTE:
                 field = field if c == _COLON or c <= _SPACE else -1
+                depth += int(c in _OPENERS) - int(c in _CLOSERS)
                 continue
             end = at
             while end < stop and data[end] != _QUOTE:
@@ -241,7 +244,7 @@ def _split(data, offsets, names, name_start, shapes, shape_start, literals, lite
                     field -= 1
             elif field >= _FILTER_FIELDS or end == stop:
                 s = _copy(data, at, end, shapes, s)
-            elif field >= 0:
+            elif field >= 0 and depth == 1:  # in a label or a query, 1.10 is not 1.1
                 s, t = _split_filter(data, at, end, shapes, s, literals, t)
             else:
                 shapes[s] = STRING

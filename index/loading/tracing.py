@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import operator
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache
 from typing import Any, Final, NamedTuple
 
@@ -108,7 +108,34 @@ def trace(shape: bytes, literals: Sequence[Any], varying: Collection[int], limit
         sources.append(source := explained.get((type(value), site.value, value)))
         if source is None and value != site.value:
             return None
-    return Template(sample, sites, sources)
+    template = Template(sample, sites, sources)
+    return template if _confirm_sources(template, shape, literals, changed, limits) else None
+
+
+def _confirm_sources(
+    template: Template, shape: bytes, literals: Sequence[Any], changed: Mapping[int, Any], limits: Limits
+) -> bool:
+    """Return False if a literal explains another's site by chance, as 1500 can that of 1.5 km or of a product.
+
+    The other literal then has no site, or this one has several, which do not all follow when it alone changes.
+    """
+    places: dict[int, list[int]] = {column: [] for column in changed}
+    for place, source in enumerate(template.sources):
+        if source is not None:
+            places[source.column].append(place)
+    if not all(places.values()):
+        return False
+    for column, own in places.items():
+        if len(own) > 1:
+            record = join_record(shape, [*literals[:column], changed[column], *literals[column + 1 :]])
+            try:
+                sites = find_sites(decode_subscription("", record, limits))
+            except ValidationError:
+                return False
+            pairs = enumerate(zip(template.sites, sites, strict=False))
+            if [place for place, (before, after) in pairs if before.value != after.value] != own:
+                return False
+    return True
 
 
 def join_record(shape: bytes, literals: Sequence[Any]) -> bytes:

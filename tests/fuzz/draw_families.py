@@ -84,6 +84,7 @@ PREDICATES = (
     *("p within <high> km of (<low>, <float>)", "p within <float>mi of (-<float>, <high>)"),
     *("p within box (<low>, -<float>, <high>, <high>)", "any e where (a = '<word>' and n > <low>)"),
     "any e where (not a starts with '<word>' or t has '<word>')",
+    "(a = '<word>'^2 or m = <low>)^<low> and n between <low> and <high>",
     "at least <low> of (n > <low>, a = '<word>', m = 1)",
     *("a exists", "n < field(m)", "a = '<word>' /* it's <low> */", "n = <low> -- '<word>'\n"),
 )  # fmt: skip
@@ -107,6 +108,7 @@ FIELDS = (
     *('"not_after":"<later>"', '"not_before":"<time>","not_after":"<later>"', '"paused":true', '"mode":"relaxed"'),
     *('"mode":"threshold","threshold":0.<high>', '"alert":{"per":["a"],"cooldown":"<high>m"}'),
     *('"scope":"a = \'<word>\'"', '"scope":"n > <float> and not t has \'<word>\'"', '"labels":{"a":"<phrase>"}'),
+    '"labels":{"scope":"v <float>0"}',
 )
 _PLACEHOLDER = re.compile(f"<({'|'.join(PLAIN)})>")
 

@@ -9,7 +9,7 @@ from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.engines import engine_named
 from tocsin.index.loading import loader
 from tocsin.index.loading.splitting import split_records
-from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.limits import DEFAULT_LIMITS
 
 SHARED = ", ".join(f"'v{number}'" for number in range(40))
@@ -19,8 +19,10 @@ def bind(bodies, engine="block", **options):
     """Return the bound rows of each template, after checking their subscriptions."""
     ids, records = [b"%d" % row for row in range(len(bodies))], [json.dumps(body).encode() for body in bodies]
     found = list(loader.Loader(engine_named(engine), DEFAULT_LIMITS, **options).bind(*map(ByteRows.of, (ids, records))))
-    for rows, stored, _ in found:
-        assert stored.subscriptions() == [decode_subscription(str(row), records[row]) for row in rows]
+    for rows, stored, stamp in found:
+        expected = [decode_subscription(str(row), records[row]) for row in rows]
+        assert stored.subscriptions() == expected
+        assert stamp.encode().to_list() == list(map(encode_subscription, expected))
     return [one.rows.tolist() for one in found]
 
 
@@ -58,6 +60,7 @@ def test_nearly_all_saved_searches_are_bound(kind):
         {"filter": "a in ('x#'^1#, 'y'^0.#5)", "scope": "tenant = 't#'", "not_after": "21#-01-01T00:00:00Z"},
         {"filter": "t has any ('Größe#', 'w# x') and t has prefix 'p#'", "alert": {"cooldown": "1m"}},
         {"filter": f"a = 'x#' /* it's */ and b in ({SHARED}) and hour(at) between 22 and 2 and (c + d) * 2 > 1"},
+        {"filter": "a = 'x#'^2", "scope": "b in ('y#'^4, 'z'^2.5)"},
         {"filter": "a starts with 'x#' or b > 1#^1#", "mode": "relaxed"},
         {"expression": {"op": "range", "attribute": "at", "type": "time", "ge": "21#-01-01T00:00:00Z"}},
     ],
@@ -84,6 +87,42 @@ def test_the_values_of_each_row_need_no_further_template(body):
 def test_an_unusual_row_is_left_over_even_if_it_is_the_first(usual, unusual):
     filters = [unusual, *(usual.replace("#", str(number)) for number in range(2, 82)), unusual]
     assert bind([{"filter": text} for text in filters], lints=True) == [list(range(1, 81))]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        {"filter": "a = 1", "labels": {"filter": "price < 9.90", "scope": "0.0000001"}},
+        {"labels": {"note": "}]"}, "bool_query": {"term": {"scope": "1.10"}}},
+        {"event_pattern": {"a": ["x"]}, "labels": {"scope": "1.10"}},
+    ],
+)
+def test_a_number_keeps_its_spelling_in_an_inner_field_named_like_a_filter(body):
+    assert bind([body] * 40) == [list(range(40))]
+
+
+def test_a_number_that_ends_in_an_escaped_digit_stays_in_the_shape():
+    record = rb'{"filter":"a = 1.50\u0031"}'
+    [family] = split_records(ByteRows.of([record]), 1)
+    assert (family.shape, family.columns) == (record, [])
+
+
+@pytest.mark.parametrize(
+    "make_body",
+    [
+        lambda whole, decimal: {"filter": f"price < {whole} and p within {decimal} km of (1, 2)"},
+        lambda whole, decimal: {"priority": whole, "filter": f"p within {decimal} km of (1, 2)"},
+    ],
+)
+def test_a_site_is_not_bound_to_a_literal_that_explains_it_by_chance(make_body):
+    bodies = [make_body(1500 + 7 * row, 1.5 if row < 40 else 2.5) for row in range(160)]
+    assert bind(bodies) == [list(range(160))]
+
+
+@pytest.mark.parametrize("text", ["(a = 'x'^2 or b = 'y')^{} and n between {} and {}", "(n in ({1}^2, {2}))^{0}"])
+def test_a_product_of_weights_is_not_bound_to_a_literal_that_explains_it_by_chance(text):
+    bodies = [{"filter": text.format(2 + row % 2, 4 + row, 5 + 2 * row)} for row in range(80)]
+    assert bind(bodies) == []
 
 
 def test_a_value_that_is_at_no_site_gets_a_template_for_each_of_its_values():
