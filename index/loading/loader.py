@@ -32,6 +32,7 @@ from tocsin.index.loading.stamping import Stamp, Variable
 from tocsin.index.loading.tracing import Template, trace
 from tocsin.index.segments.batch import is_compiling
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
+from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.filters.number_warnings import may_have_number_mistakes
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Subscription
@@ -164,6 +165,10 @@ class Loader:
         if not len(rows) or (stamp := Stamp.of(template, variables, len(rows))) is None:
             return
         stored = stamp.store(ids.take(rows))
+        if not all(
+            self._is_stored_as_decoded(stored, row, records[rows[row]]) for row in (len(rows) // 2, len(rows) - 1)
+        ):
+            return
         varying = [template.sites[site].owner for variable in variables for site in variable.sites]
         if self.lints and depends_on_values(template.sample, records[rows[0]], varying):
             has_mistakes = np.fromiter(map(bool, map(find_mistakes, stored.subscriptions(), records.take(rows))), bool)
@@ -174,6 +179,11 @@ class Loader:
                 stored = stamp.store(ids.take(rows))
         if (form := stamp.compile(cast(CompilingEngine, self.engine))) is not None:
             yield BoundRows(rows, replace(stored, form=form), stamp)
+
+    def _is_stored_as_decoded(self, stored: StoredSubscriptions, row: int, record: bytes) -> bool:
+        """Check one row with the decoder. A wrong template would change filters, and no later check would notice."""
+        bound = stored.subscription(row)
+        return encode_subscription(bound) == encode_subscription(decode_subscription(bound.id, record, self.limits))
 
 
 def _may_warn_of_numbers(record: bytes) -> bool:

@@ -143,3 +143,14 @@ def test_the_callers_check_sees_each_topic():
 
 def test_nothing_is_bound_for_an_engine_without_a_compiled_form():
     assert bind([{"filter": f"a = {row}"} for row in range(60)], "counting") == []
+
+
+def test_a_wrong_template_binds_no_row(monkeypatch):
+    def swap_sources(*given):
+        template = trace(*given)
+        return template._replace(sources=[one and one._replace(column=1 - one.column) for one in template.sources])
+
+    bodies, trace = [{"filter": f"a = 'x{row}' and b = 'y{row}'"} for row in range(40)], loader.trace
+    assert bind(bodies) == [list(range(40))]
+    monkeypatch.setattr(loader, "trace", swap_sources)
+    assert bind(bodies) == []
