@@ -28,12 +28,12 @@ from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.index.segments.segment import write_segment
 from tocsin.schemas.codecs.json_event import encode_event
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.match_task import MatchTask
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.warm_up import warm_up
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.match_task import MatchTask
 from tocsin.stream.workers.matcher import MatchRun, run_batches
-from tocsin.stream.workers.spool import SpoolPlan
 
 EVENTS = 2048
 _MATCH = Snapshot.match

@@ -48,9 +48,10 @@ from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.limits import DEFAULT_LIMITS
 from tocsin.schemas.records import Event, Ranking, Subscription
 from tocsin.schemas.values import Value
-from tocsin.stream.workers import indexer, matcher, rows
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.spool import SpoolPlan
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.spool import SpoolPlan
+from tocsin.stream.workers import indexer, matcher
 
 FILTERS = (
     "a = 'x' ^0.5 and b >= 1 and not c in ('y', 'z')",

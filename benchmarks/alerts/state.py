@@ -30,11 +30,11 @@ from tocsin.stream.alerts.stage import AlertStage, StageContext
 from tocsin.stream.alerts.waiting import Waiting, WaitingEvents
 from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats.encoding import Encoding
 from tocsin.stream.jvm.broker import Broker
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.instruments import Instruments
-from tocsin.stream.workers.encoding import Encoding
 
 SUBSCRIPTIONS, MATCHES = 10_000, 10
 SAMPLE, REPEATS, RESTARTS, SEED = 20_000, 5, 3, 1

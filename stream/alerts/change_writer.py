@@ -14,8 +14,8 @@ from tocsin.stream.alerts.stage import TRANSACTION_BYTES, AlertStage
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.encoding.alert_log import CHANGES_KEY, ChangeList
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.transaction_parts import Row
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.transaction_parts import Row
 
 CHANGES_AT_ONCE = 2_000
 

@@ -36,10 +36,10 @@ from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.common.offsets import Offsets, SourceTopics, at_least
 from tocsin.stream.config.query_names import ALERTS
 from tocsin.stream.encoding.alert_log import MARKER_KEY, START_KEY, Marker, Start
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topic_identity import TopicIdentity
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.rows import Kind
 
 IDLE_MARKER_SECONDS = 60.0
 """An idle job without a due deadline writes a marker at this interval, which lets entries expire."""

@@ -25,11 +25,11 @@ from tocsin.stream.commit.output import CommitResult, Progress, TransactionalOut
 from tocsin.stream.config.query_names import ALERTS, alert_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.encoding.alert_log import POSITION_KEY, check_rules, unknown_content
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.transaction_parts import Row
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.alert_topic import delete_records, open_alert_topic
 from tocsin.stream.kafka.topic_identity import TopicIdentity
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.transaction_parts import Row
 
 FIRST_SEARCH = 64
 """The search for a position reads this many offsets at the end of the log, and eight times as many in each step."""

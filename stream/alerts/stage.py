@@ -41,10 +41,10 @@ from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.alert_recorder import AlertRecorder
 from tocsin.stream.encoding.alert_log import CHANGES_KEY, MARKER_KEY, MATCHES_PREFIX, START_KEY, Message
+from tocsin.stream.formats.encoding import Encoding
+from tocsin.stream.formats.transaction_parts import Row
 from tocsin.stream.kafka.alert_topic import delete_records
 from tocsin.stream.monitoring.alert_instruments import AlertInstruments
-from tocsin.stream.workers.encoding import Encoding
-from tocsin.stream.workers.transaction_parts import Row
 
 MIN_SNAPSHOT_BYTES = 8_000_000
 """A shorter log is replayed in about a second."""

@@ -23,12 +23,12 @@ from tocsin.stream.client.state_copy import StateCopy
 from tocsin.stream.common import deadline
 from tocsin.stream.common.offsets import covers
 from tocsin.stream.config.query_names import state_topic_of
+from tocsin.stream.formats.entries import Entry
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topic_identity import fetch_identity
 from tocsin.stream.state.entry_reader import EntryReader
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE
-from tocsin.stream.workers.entries import Entry
 
 RELOAD_SECONDS = 12 * 3600.0
 """A copy that has not been refreshed for this long is discarded, because tombstones may have expired meanwhile."""

@@ -14,10 +14,10 @@ from tocsin.stream.client.connection import Connection
 from tocsin.stream.client.topic_watch import TopicWatch
 from tocsin.stream.common.offsets import Offsets, covers
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats.entries import Entry, write_entry
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
 from tocsin.stream.kafka.ranges import PartitionReader
-from tocsin.stream.workers.entries import Entry, write_entry
 
 MAX_POLL_RECORDS = 500
 

@@ -29,10 +29,10 @@ from tocsin.stream.client.turns import take_turn
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.common.wording import format_count, note_previous_version
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats.entries import ATOMIC_HEADER, Entry, merge, supersedes
+from tocsin.stream.formats.routing_rules import RoutingRules
 from tocsin.stream.kafka.dead_letter_record import Headers
 from tocsin.stream.kafka.partitioners import PartitionCheck
-from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, merge, supersedes
-from tocsin.stream.workers.routing_rules import RoutingRules
 
 MAX_SUBSCRIPTIONS, MAX_BYTES = 2_000_000, 2**30
 """Limits on the new set, which is held in memory so that it is valid as a whole before anything is sent."""

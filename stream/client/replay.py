@@ -15,8 +15,8 @@ from tocsin.stream.client.results import DeadLetter, Receipt, Replay
 from tocsin.stream.client.sender import Sender
 from tocsin.stream.client.transaction import Transactions, Write, keys_of_others
 from tocsin.stream.common.offsets import Offsets
-from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, merge
-from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
+from tocsin.stream.formats.entries import ATOMIC_HEADER, Entry, merge
+from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 
 REPLAY_HEADER = "tocsin-replay-of"
 """Holds the first position of a replayed event. Without a dot after "tocsin", it survives another rejection."""

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from confluent_kafka import Message
 
 from tocsin.stream.client.label_index import LabelIndex
+from tocsin.stream.formats.entries import Entry, decode_entry
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE
 from tocsin.stream.state.summary import Position, split_records
-from tocsin.stream.workers.entries import Entry, decode_entry
 
 SCHEMA = """
     PRAGMA journal_mode = OFF;

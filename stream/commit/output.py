@@ -13,7 +13,7 @@ For a micro-batch that ends at offsets E:
 7. Spark records the micro-batch as complete.
 
 A large micro-batch repeats steps 4 to 6 for parts that hold whole events, each with the offsets it has reached (see
-`tocsin.stream.workers.transaction_parts`). A replay resumes after the last committed part. A part that the
+`tocsin.stream.formats.transaction_parts`). A replay resumes after the last committed part. A part that the
 brokers do not acknowledge in time is aborted, and repeated with fewer events; see `tocsin.stream.commit.budget`.
 
 After a crash before step 6, step 1 aborts the open transaction and Spark replays the micro-batch. After a crash between
@@ -54,7 +54,7 @@ from tocsin.stream.commit.transaction_errors import FENCED, TOO_LARGE, describe_
 from tocsin.stream.common.offsets import Offsets, at_least, covers, distance
 from tocsin.stream.config.query_names import state_topic_of
 from tocsin.stream.config.settings import Settings
-from tocsin.stream.workers.transaction_parts import Row, TransactionParts
+from tocsin.stream.formats.transaction_parts import Row, TransactionParts
 
 __all__ = [
     "ATTEMPTS",

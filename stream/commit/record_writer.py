@@ -1,4 +1,4 @@
-"""Turns the rows of `tocsin.stream.workers.rows` into Kafka records, on the driver or in a task."""
+"""Turns the rows of `tocsin.stream.formats.rows` into Kafka records, on the driver or in a task."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from tocsin.stream.commit.destination_checks import DestinationChecks, FailedRec
 from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.encoding.alert_log import split_message
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.original_records import Original, decode_original, split_forwarded
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.transaction_parts import Row
 from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record, header_bytes
 from tocsin.stream.kafka.destinations import Rejection
 from tocsin.stream.kafka.output_topics import OutputTopics, describe_removal, generate_key
 from tocsin.stream.kafka.partitioners import partition_of
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.original_records import Original, decode_original, split_forwarded
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.transaction_parts import Row
 
 ROWS_PER_POLL = 10_000
 

@@ -40,11 +40,11 @@ from tocsin.stream.commit.transaction_errors import FENCED, cause_of
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.transaction_parts import RECORD_KINDS, Row, rows_of
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.output_topics import OutputTopics
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.transaction_parts import RECORD_KINDS, Row, rows_of
 
 HELD_BYTES = 8_000_000
 """Output that a task collects before it opens a transaction. Slow matching with little output then cannot time out."""

@@ -10,9 +10,8 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from tocsin.stream.common.offsets import SourceTopics
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.shard_candidates import LAST
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.rows import LAST, Kind
 
 Batches = Iterator[pa.RecordBatch]
 WorkerFunction = Callable[[Batches], Batches]

@@ -25,12 +25,12 @@ from tocsin.index.segments.manifest import Manifest
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.query_names import ALERTS, EVENTS, SUBSCRIPTIONS
+from tocsin.stream.formats.rows import Counts
 from tocsin.stream.monitoring.alert_instruments import AlertInstruments
 from tocsin.stream.monitoring.ratification import RatificationInstruments
 from tocsin.stream.monitoring.reasons import EVENT_REASONS, SUBSCRIPTION_REASONS
 from tocsin.stream.monitoring.state_instruments import StateInstruments
 from tocsin.stream.monitoring.weighted_histogram import WeightedHistogram
-from tocsin.stream.workers.rows import Counts
 
 LATENCY_SECONDS: Final = (
     *(0.01, 0.025, 0.05, 0.075, 0.1, 0.125, 0.15, 0.2, 0.25, 0.3, 0.4, 0.5, 0.75, 1.0),

@@ -13,9 +13,9 @@ from tocsin.stream.commit.trace import TRACE
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.common.wording import format_count
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS
+from tocsin.stream.formats.rows import Counts
 from tocsin.stream.monitoring.catch_up import format_catch_up
 from tocsin.stream.monitoring.instruments import Instruments
-from tocsin.stream.workers.rows import Counts
 
 
 class MetricsSnapshot(msgspec.Struct):

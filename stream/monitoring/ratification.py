@@ -13,7 +13,7 @@ from prometheus_client import CollectorRegistry, Counter
 
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.settings import Settings
-from tocsin.stream.workers.rows import Counts, Finding
+from tocsin.stream.formats.rows import Counts, Finding
 
 DIFFERENCE, FAILURE = "ratification found a difference", "ratification failed"
 """The beginnings of the log lines."""

@@ -21,6 +21,8 @@ from tocsin.stream.commit.checkpoint import batch_end_offsets, query_identity
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.common.offsets import Offsets, distance
 from tocsin.stream.counts.recorder import MatchRecorder
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.monitoring.ratification import FindingLog
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import QueryBatches
@@ -28,8 +30,7 @@ from tocsin.stream.queries.match_passes import MatchPasses
 from tocsin.stream.queries.task_commits import Rows, TaskCommits
 from tocsin.stream.queries.wait_limit import WaitLimit
 from tocsin.stream.state.barrier import Barrier
-from tocsin.stream.workers import matcher, rows, spool
-from tocsin.stream.workers.rows import Kind
+from tocsin.stream.workers import matcher
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame

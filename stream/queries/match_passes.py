@@ -12,10 +12,10 @@ import msgspec
 
 from tocsin.stream.commit.task_rows import Finish
 from tocsin.stream.common.offsets import Offsets, SourceTopics
+from tocsin.stream.formats import spool
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.shard_pass import match_shards
 from tocsin.stream.queries.worker_pass import Rows, map_partitions, run_passes
-from tocsin.stream.workers import spool
 from tocsin.stream.workers.matcher import MatchTask, match_batches
 from tocsin.stream.workers.topic_dispatch import match_by_topic
 

@@ -16,6 +16,9 @@ from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.recorder import MatchRecorder
+from tocsin.stream.formats.match_task import JobRanking
+from tocsin.stream.formats.routing_rules import RoutingRules
+from tocsin.stream.formats.spool import SpoolPlan, clear, inline_share
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.acknowledged import AcknowledgedEnd
 from tocsin.stream.kafka.partitioners import PartitionCheck
@@ -33,10 +36,7 @@ from tocsin.stream.startup.config_checks import event_decoding, notification_enc
 from tocsin.stream.startup.preparation import StartupState
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.workers.indexer import IndexTask
-from tocsin.stream.workers.match_task import JobRanking
 from tocsin.stream.workers.matcher import MatchTask
-from tocsin.stream.workers.routing_rules import RoutingRules
-from tocsin.stream.workers.spool import SpoolPlan, clear, inline_share
 
 SUBSCRIPTIONS_PAUSE_MS, EVENTS_PAUSE_MS = 50, 10
 """Each query's polling interval while its topic is idle.

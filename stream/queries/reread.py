@@ -18,10 +18,10 @@ from confluent_kafka import Message
 from tocsin.stream.commit.checkpoint import batch_start_offsets
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats import pieces, record_headers
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import RECORDS_AT_ONCE, TIMEOUT_SECONDS, read_range
 from tocsin.stream.spark.shims import OVERFLOW, repartition_by_id
-from tocsin.stream.workers import pieces, record_headers
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession

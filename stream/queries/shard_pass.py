@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from tocsin.index.segments.shards import Shard
 from tocsin.stream.commit.task_rows import Finish, WorkerFunction, keep_in_partition, merge_unless_failed
 from tocsin.stream.common.offsets import SourceTopics
+from tocsin.stream.formats import rows
 from tocsin.stream.spark.shims import repartition_by_id
 from tocsin.stream.spark.worker_check import checked
-from tocsin.stream.workers import rows
 from tocsin.stream.workers.matcher import MatchTask
 from tocsin.stream.workers.shard_candidates import ORDER, SPARK_SCHEMA, shard_candidates
 from tocsin.stream.workers.shard_merge import merge_batches

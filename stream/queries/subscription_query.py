@@ -18,6 +18,9 @@ from tocsin.stream.commit.checkpoint import batch_end_offsets
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.commit.progress import Stopping
 from tocsin.stream.common.offsets import Offsets, at_least, covers, distance
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.transaction_parts import separate_dead_letters
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.indexing_watch import IndexingWatch
 from tocsin.stream.queries.recent_records import RecentRecords
@@ -26,9 +29,7 @@ from tocsin.stream.queries.worker_pass import Rows, map_partitions, pass_through
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import StateStore
 from tocsin.stream.state.subscription_state import SubscriptionState
-from tocsin.stream.workers import indexer, rows, spool
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.transaction_parts import separate_dead_letters
+from tocsin.stream.workers import indexer
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame

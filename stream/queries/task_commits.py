@@ -23,10 +23,10 @@ from tocsin.stream.commit.task_watch import watching_tasks
 from tocsin.stream.commit.transaction_errors import FENCED, describe_output, overdue_error, transaction_error
 from tocsin.stream.common.offsets import Offsets, SourceTopics, distance
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.kafka import clients
 from tocsin.stream.queries.match_passes import MatchPasses
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.rows import Kind
 
 SMALL_BYTES = 4_000_000
 """The driver writes this much output in about the time that a task needs to start its producer."""

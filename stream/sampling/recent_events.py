@@ -20,13 +20,13 @@ from tocsin.schemas.records import Event
 from tocsin.stream.client.reader import explained_errors, headers_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.encoding.alert_log import alert_time
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER, parse_original_time
+from tocsin.stream.formats.reference_decoding import decode_record
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
 from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.startup.config_checks import event_decoding
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER, parse_original_time
-from tocsin.stream.workers.reference_decoding import decode_record
 
 POLL_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for the next record before the read fails."""

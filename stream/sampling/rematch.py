@@ -19,15 +19,15 @@ from tocsin.index.tools.verify import Difference, VerificationReport
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.client.reader import headers_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.match_task import JobRanking, MatchTask
+from tocsin.stream.formats.record_headers import COLUMN_TYPE
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.sampling.recent_events import Sample, decode_records, read_offsets
 from tocsin.stream.startup.config_checks import event_decoding
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.match_task import JobRanking, MatchTask
 from tocsin.stream.workers.matcher import answer_silently, decode_block, match_block
 from tocsin.stream.workers.probe_events import MatchedProbes, Probe
 from tocsin.stream.workers.ratifier import Answered
-from tocsin.stream.workers.record_headers import COLUMN_TYPE
-from tocsin.stream.workers.spool import SpoolPlan
 from tocsin.stream.workers.tombstones import match_tombstones
 
 

@@ -22,13 +22,13 @@ from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Event, Ranking
 from tocsin.schemas.validation.policy_warnings import find_policy_mistakes
 from tocsin.stream.common import deadline
+from tocsin.stream.formats.match_task import JobRanking
 from tocsin.stream.sampling.preview_report import PreviewReport, flat_attributes, report_preview
 from tocsin.stream.sampling.recent_events import read_event_at
 from tocsin.stream.server.backend import Backend, BackendParameter
 from tocsin.stream.server.request_rules import OptionalTimeout
 from tocsin.stream.server.subscription_routes import SubscriptionRecord, require_subscription
 from tocsin.stream.server.wire import SCHEMAS, Body, RequestError, decode_body, json_response
-from tocsin.stream.workers.match_task import JobRanking
 
 PREVIEW_SECONDS = 2.0
 

@@ -21,6 +21,7 @@ from tocsin.stream.common.offsets import Offsets, covers
 from tocsin.stream.common.wording import LogFunction, format_count
 from tocsin.stream.config.query_names import SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats.entries import Entry
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.kafka.ranges import read_range
@@ -34,7 +35,6 @@ from tocsin.stream.state.resolver import Advance
 from tocsin.stream.state.seeding import merge_positions, with_subscriptions
 from tocsin.stream.state.store import IDS_AT_ONCE, Position, StateStore, Status
 from tocsin.stream.state.subscription_state import Maintenance, SubscriptionState
-from tocsin.stream.workers.entries import Entry
 
 PROGRESS_SECONDS = 5.0
 

@@ -19,10 +19,10 @@ from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.query_names import state_topic_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topic_identity import TopicIdentity
-from tocsin.stream.workers.rows import Kind
 
 STOPPED, STARTED = b"\xffstopped", b"\xffstarted"
 """The prefix of the marker's key, and the key that supersedes it. They are not UTF-8, so no id can equal them."""

@@ -14,8 +14,8 @@ import pyarrow.compute as pc
 
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.stream.common.arrow_columns import from_arrow, to_list
+from tocsin.stream.formats.entries import Entry
 from tocsin.stream.state.entry_columns import NUMBERS, SEPARATOR, EntryColumns
-from tocsin.stream.workers.entries import Entry
 
 BLOCK_ENTRIES, BLOCK_BYTES = 256, 2**15
 """The limits of a block, unless one entry is larger. Reading one entry decompresses its whole block."""

@@ -14,10 +14,10 @@ import pyarrow.compute as pc
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.common.arrow_columns import to_list
+from tocsin.stream.formats.entries import Entry, decode_entry, encode_entry
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.transaction_parts import Row
 from tocsin.stream.state.store import POSITION_KEY, Position
-from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.transaction_parts import Row
 
 TRANSACTION_BYTES = 32 * 2**20
 """The size of the buffer. The producer splits it into smaller transactions if the brokers are slow."""

@@ -14,11 +14,11 @@ from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
+from tocsin.stream.formats.entries import Entry
 from tocsin.stream.state.entry_reader import EntryReader, RecordGone
 from tocsin.stream.state.index_contents import AMBIGUOUS, IndexContents
 from tocsin.stream.state.store import StateStore
 from tocsin.stream.workers.bound_writes import bind_accepted
-from tocsin.stream.workers.entries import Entry
 from tocsin.stream.workers.indexer import check_engine
 
 Kind = Literal["missing", "outdated", "deleted"]

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from tocsin.stream.formats.entries import Entry
 from tocsin.stream.state import block_locator
 from tocsin.stream.state.block_format import BLOCK_ENTRIES, Block, DamagedBlock, encode_blocks
 from tocsin.stream.state.block_locator import BlockLocator
 from tocsin.stream.state.entry_columns import EntryColumns
-from tocsin.stream.workers.entries import Entry
 
 SCHEMA = f"""
     CREATE TABLE IF NOT EXISTS blocks (number INTEGER PRIMARY KEY AUTOINCREMENT, data BLOB NOT NULL);

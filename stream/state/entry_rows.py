@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 
-from tocsin.stream.workers.entries import Entry, decode_entry, encode_entry
+from tocsin.stream.formats.entries import Entry, decode_entry, encode_entry
 
 SCHEMA = """
     CREATE TABLE IF NOT EXISTS entries (id BLOB PRIMARY KEY, entry BLOB NOT NULL, deleted_at REAL, digest INTEGER);

@@ -24,6 +24,9 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions import stems
 from tocsin.stream.common.offsets import Offsets, covers
 from tocsin.stream.common.wording import LogFunction, format_count
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.entries import Entry
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.comparison import Comparison, Difference
 from tocsin.stream.state.entry_reader import EntryReader, Unsupported
@@ -33,9 +36,6 @@ from tocsin.stream.state.resolver import Advance
 from tocsin.stream.state.seeding import with_subscriptions
 from tocsin.stream.state.store import IDS_AT_ONCE, StateStore
 from tocsin.stream.workers import indexer
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.entries import Entry
-from tocsin.stream.workers.spool import SpoolPlan
 
 SEGMENT_SUBSCRIPTIONS, SEGMENT_BYTES = 100_000, 64 * 2**20
 """The driver builds a segment once it holds this many subscriptions, or this many bytes of their records."""

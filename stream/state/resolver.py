@@ -19,12 +19,13 @@ import pyarrow as pa
 
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.common.arrow_columns import run_bounds, to_list
+from tocsin.stream.formats import spool
+from tocsin.stream.formats.entries import Entry, decode_entry, merge
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import IDS_AT_ONCE, StateStore
 from tocsin.stream.state.ties import is_tie
-from tocsin.stream.workers import indexer, spool
-from tocsin.stream.workers.entries import Entry, decode_entry, merge
-from tocsin.stream.workers.rows import Kind
+from tocsin.stream.workers import indexer
 
 _letter_decoder = msgspec.msgpack.Decoder(DeadLetter)
 

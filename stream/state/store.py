@@ -22,6 +22,7 @@ import pyarrow as pa
 from confluent_kafka import Message
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.formats.entries import Entry, decode_entry
 from tocsin.stream.state import entry_blocks, entry_rows
 from tocsin.stream.state.block_format import DamagedBlock
 from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
@@ -37,7 +38,6 @@ from tocsin.stream.state.summary import (
     digest_of,
     split_records,
 )
-from tocsin.stream.workers.entries import Entry, decode_entry
 
 __all__ = ["FILE", "IDS_AT_ONCE", "POSITION_KEY", "Fingerprint", "Position", "StateStore", "Status", "Stored"]
 

@@ -22,6 +22,7 @@ from tocsin.schemas.records import DeadLetter, Subscription
 from tocsin.stream.commit import failpoints
 from tocsin.stream.common.offsets import Offsets, at_least, covers, distance
 from tocsin.stream.common.wording import LogFunction
+from tocsin.stream.formats.entries import Entry
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.entry_reader import decode_accepted
@@ -30,7 +31,6 @@ from tocsin.stream.state.resolver import Advance, Resolver
 from tocsin.stream.state.store import StateStore
 from tocsin.stream.state.ties import TieLog
 from tocsin.stream.workers import indexer
-from tocsin.stream.workers.entries import Entry
 
 MAINTENANCE_SECONDS = 60.0
 

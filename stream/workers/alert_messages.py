@@ -28,10 +28,10 @@ from tocsin.schemas.validation.policy_warnings import describe_name
 from tocsin.stream.common.arrow_columns import from_arrow
 from tocsin.stream.encoding.alert_log import MAX_AHEAD, Matches, decode_matches
 from tocsin.stream.encoding.record_times import RecordTimes
+from tocsin.stream.formats.match_task import MatchedBlock, MatchTask
+from tocsin.stream.formats.record_headers import original_timestamps
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS
-from tocsin.stream.workers.match_task import MatchedBlock, MatchTask
 from tocsin.stream.workers.notifications import event_payloads
-from tocsin.stream.workers.record_headers import original_timestamps
 
 MESSAGE_BYTES = 2_000_000
 """A message ends with the block that takes it past this size. The stage holds one of every partition in memory."""

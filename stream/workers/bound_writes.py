@@ -18,9 +18,9 @@ from tocsin.schemas.codecs.registry.framing import PREFIX_BYTES, has_prefix
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Subscription
 from tocsin.stream.common.arrow_columns import from_arrow, to_arrow, to_list
+from tocsin.stream.formats import pieces, rows
+from tocsin.stream.formats.entries import Entry, encode_writes, write_entry
 from tocsin.stream.kafka.partitioners import PartitionCheck
-from tocsin.stream.workers import pieces, rows
-from tocsin.stream.workers.entries import Entry, encode_writes, write_entry
 
 
 class BoundWrites(NamedTuple):

@@ -16,10 +16,10 @@ from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
 from tocsin.stream.common.arrow_columns import distinct_rows
-from tocsin.stream.workers import pieces, rows
+from tocsin.stream.formats import pieces, rows
+from tocsin.stream.formats.entries import Entry, encode_entry, merge, supersedes
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.workers.bound_writes import BoundWrites, encode_entries
-from tocsin.stream.workers.entries import Entry, encode_entry, merge, supersedes
-from tocsin.stream.workers.rows import Kind
 
 Position = tuple[int, int]
 """A record's partition and offset."""

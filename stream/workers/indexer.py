@@ -32,15 +32,15 @@ from tocsin.schemas.validation.output_topic import check_topic_permitted
 from tocsin.stream.common.arrow_columns import to_list
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.common.wording import note_previous_version
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.decoding import Decoding, subscription_decoder
+from tocsin.stream.formats.entries import ATOMIC_HEADER, Entry, write_entry
+from tocsin.stream.formats.record_headers import BatchHeaders
+from tocsin.stream.formats.routing_rules import RoutingRules
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.kafka.partitioners import PartitionCheck
-from tocsin.stream.workers import rows, spool
 from tocsin.stream.workers.bound_writes import bind_batch
 from tocsin.stream.workers.changes import Changes, Position
-from tocsin.stream.workers.decoding import Decoding, subscription_decoder
-from tocsin.stream.workers.entries import ATOMIC_HEADER, Entry, write_entry
-from tocsin.stream.workers.record_headers import BatchHeaders
-from tocsin.stream.workers.routing_rules import RoutingRules
-from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.task_progress import TaskProgress
 
 
@@ -103,7 +103,7 @@ def index_records(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterato
     Yields
     ------
     pyarrow.RecordBatch
-        Rows of `tocsin.stream.workers.rows`: dead letters, one `IndexedPartition` per shard, one `Entry` per id and
+        Rows of `tocsin.stream.formats.rows`: dead letters, one `IndexedPartition` per shard, one `Entry` per id and
         one row of counts; nothing for empty input. On an error, a row that postpones the micro-batch or stops the job.
     """
     set_analyser(task.analyser)

@@ -34,13 +34,13 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.common.arrow_columns import run_bounds
 from tocsin.stream.counts.tally import MatchTally
-from tocsin.stream.workers import rows, spool
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.entries import LAST_MILLIS
+from tocsin.stream.formats.match_task import MatchedBlock, MatchTask, Record
+from tocsin.stream.formats.original_records import unmatched_rows
 from tocsin.stream.workers.alert_messages import Finished, MessageWriter, records_that_fit
-from tocsin.stream.workers.entries import LAST_MILLIS
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, decode_batch
-from tocsin.stream.workers.match_task import MatchedBlock, MatchTask, Record
 from tocsin.stream.workers.notifications import ROW_BYTES, encode_notifications
-from tocsin.stream.workers.original_records import unmatched_rows
 from tocsin.stream.workers.prober import prober
 from tocsin.stream.workers.ratifier import Answered, ratifier
 from tocsin.stream.workers.tombstones import match_tombstones, without_bodies
@@ -71,7 +71,7 @@ def match_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterato
     Yields
     ------
     pyarrow.RecordBatch
-        Rows of `tocsin.stream.workers.rows`: notifications in offset order, dead letters and commit boundaries, then
+        Rows of `tocsin.stream.formats.rows`: notifications in offset order, dead letters and commit boundaries, then
         the counts and event timestamps. If the registry is unavailable or the index is unreadable, a row that postpones
         the micro-batch or stops the job.
     """

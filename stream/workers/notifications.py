@@ -16,10 +16,10 @@ from tocsin.schemas.codecs.json_event import standard_json
 from tocsin.stream.common.arrow_columns import Int32s, distinct_numbers, last_rows, run_bounds
 from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.encoding.columns import EventColumns, MatchColumns
-from tocsin.stream.workers.encoding import column_format
-from tocsin.stream.workers.match_task import MatchedBlock, MatchTask
-from tocsin.stream.workers.notification_rows import notification_rows
-from tocsin.stream.workers.original_records import encode_originals
+from tocsin.stream.formats.encoding import column_format
+from tocsin.stream.formats.match_task import MatchedBlock, MatchTask
+from tocsin.stream.formats.notification_rows import notification_rows
+from tocsin.stream.formats.original_records import encode_originals
 
 ROW_BYTES = 64
 """Estimated size of a match in a notification, excluding its id, labels and event data."""

@@ -16,12 +16,12 @@ from tocsin.index.tools.ratify import Address, EventResult
 from tocsin.index.tools.satisfying import satisfying_record, valid_millis
 from tocsin.index.tools.verify import Difference
 from tocsin.schemas.records import Event, Subscription
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.match_task import JobRanking, MatchTask
+from tocsin.stream.formats.record_headers import COLUMN_TYPE, HEADERS, KEY, TOPIC
+from tocsin.stream.formats.reference_decoding import decode_record
 from tocsin.stream.workers.cpu_budget import MAX_ROUND_SECONDS
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.match_task import JobRanking, MatchTask
 from tocsin.stream.workers.ratifier import Answered
-from tocsin.stream.workers.record_headers import COLUMN_TYPE, HEADERS, KEY, TOPIC
-from tocsin.stream.workers.reference_decoding import decode_record
 
 MAX_BYTES = 16_384
 """A larger probe is not matched, because the engine cannot be interrupted."""

@@ -12,11 +12,11 @@ from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.tools.ratify import Address, nth_address
 from tocsin.schemas.errors import first_line
+from tocsin.stream.formats.match_task import MatchTask
+from tocsin.stream.formats.rows import Counts, Finding
 from tocsin.stream.workers.cpu_budget import MAX_ROUND_SECONDS, CpuBudget, can_interrupt, run_within
-from tocsin.stream.workers.match_task import MatchTask
 from tocsin.stream.workers.probe_events import Answer, MatchedProbes, Probe
 from tocsin.stream.workers.ratifier import MAX_FINDINGS
-from tocsin.stream.workers.rows import Counts, Finding
 
 CPU_SHARE = 0.01
 """Of a worker's CPU time, besides `tocsin.stream.workers.ratifier.CPU_SHARE`."""

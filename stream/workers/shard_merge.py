@@ -22,12 +22,12 @@ from tocsin.schemas.records import Ranking
 from tocsin.stream.common.arrow_columns import distinct_rows, from_arrow, last_rows
 from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.encoding.columns import EventColumns, MatchColumns
-from tocsin.stream.workers import rows, spool
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.notification_rows import notification_rows
+from tocsin.stream.formats.rows import LAST, Kind
 from tocsin.stream.workers.alert_messages import without_events
 from tocsin.stream.workers.matcher import BOUNDARIES_PER_LIMIT, BOUNDARY_BYTES, MatchTask
-from tocsin.stream.workers.notification_rows import notification_rows
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.shard_candidates import LAST, EventHead
+from tocsin.stream.workers.shard_candidates import EventHead
 
 _head_decoder = msgspec.msgpack.Decoder(EventHead)
 _labels_decoder = msgspec.json.Decoder(dict[str, str])
@@ -46,7 +46,7 @@ def merge_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterato
     Yields
     ------
     pyarrow.RecordBatch
-        Rows of `tocsin.stream.workers.rows`: notifications, dead letters and commit boundaries in offset order, then
+        Rows of `tocsin.stream.formats.rows`: notifications, dead letters and commit boundaries in offset order, then
         the rows that belong to no event.
     """
     merge = ShardMerger(task)

@@ -20,8 +20,8 @@ from tocsin.index.reference.routing import sees_tombstones
 from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.stream.common.arrow_columns import run_bounds
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.match_task import MatchTask
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.match_task import MatchTask
 
 _UNKNOWN, _SEES, _IGNORES = range(3)
 

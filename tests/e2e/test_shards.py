@@ -28,8 +28,8 @@ from tocsin.index.storage import files
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
+from tocsin.stream.formats.match_task import JobRanking
 from tocsin.stream.jvm.java import java_home
-from tocsin.stream.workers.match_task import JobRanking
 
 TOP = 12
 RANKING = {"top": TOP, "group_by": "user", "group_limit": 2, "rotate_ties": True}

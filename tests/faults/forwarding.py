@@ -16,10 +16,10 @@ from tests.support.waiting import wait_for
 from tocsin.index.reference.routing import Router
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.stream.client.dead_letters import decode_dead_letter
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.reference_decoding import decode_record
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.partitioners import partition_of
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.reference_decoding import decode_record
 
 NUMBER, IDS = "number", "ids"
 TENANTS = {"a": 3, "b": 5}

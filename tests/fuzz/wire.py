@@ -47,13 +47,13 @@ from tocsin.schemas.codecs.event_ranking import to_ranking
 from tocsin.schemas.codecs.json_codec import decode_event, encode_subscription
 from tocsin.schemas.filters.printer import format_filter
 from tocsin.schemas.values import SCORE_SCALE
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.match_task import JobRanking
+from tocsin.stream.formats.record_headers import COLUMN_TYPE
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.workers import matcher as worker
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.decoding import Decoding
 from tocsin.stream.workers.indexer import index_records, partition_decoder
-from tocsin.stream.workers.match_task import JobRanking
-from tocsin.stream.workers.record_headers import COLUMN_TYPE
-from tocsin.stream.workers.spool import SpoolPlan
 
 MAX_SUBSCRIPTIONS = 250
 LARGE_BLOCK = worker.EVENTS_PER_BLOCK + 100

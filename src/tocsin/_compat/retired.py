@@ -22,11 +22,11 @@ if TYPE_CHECKING:
     from tocsin.stream.commit.output import CommitResult
     from tocsin.stream.common.offsets import Offsets
     from tocsin.stream.config.settings import Settings
+    from tocsin.stream.formats.encoding import NotificationEncoder
+    from tocsin.stream.formats.match_task import MatchTask, Record
     from tocsin.stream.queries.running_queries import RunningQueries
     from tocsin.stream.queries.task_commits import TaskCommits
     from tocsin.stream.server.backend import Backend
-    from tocsin.stream.workers.encoding import NotificationEncoder
-    from tocsin.stream.workers.match_task import MatchTask, Record
 
 CHECKPOINTS = "org.apache.spark.sql.execution.streaming.checkpointing.FileSystemBasedCheckpointFileManager"
 

@@ -25,10 +25,10 @@ from tocsin.schemas.values import Value
 from tocsin.stream.client.events import EventRecord, Headers
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.store import AlertCount, MatchCount
-from tocsin.stream.workers.match_task import JobRanking
+from tocsin.stream.formats.match_task import JobRanking
+from tocsin.stream.formats.record_headers import metadata_fields, replace_metadata
+from tocsin.stream.formats.routing_rules import RoutingRules
 from tocsin.stream.workers.notifications import json_body
-from tocsin.stream.workers.record_headers import metadata_fields, replace_metadata
-from tocsin.stream.workers.routing_rules import RoutingRules
 
 Output = tuple[str, Notification]
 """A topic and a notification for it."""

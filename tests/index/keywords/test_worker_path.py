@@ -10,11 +10,11 @@ import pyarrow as pa
 
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.schemas.records import DeadLetter
-from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.decoding import Decoding
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.workers.indexer import IndexedPartition, IndexTask, index_records
 from tocsin.stream.workers.matcher import MatchTask, match_batches
-from tocsin.stream.workers.spool import SpoolPlan
 
 
 def make_batches(*records):

@@ -26,10 +26,10 @@ from tocsin.index.tools.live import open_version
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Event, Subscription
-from tocsin.stream.workers.decoding import Decoding
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.workers.event_batch import decode_batch
 from tocsin.stream.workers.matcher import MatchTask
-from tocsin.stream.workers.spool import SpoolPlan
 
 ENGINE = BlockEngine()
 

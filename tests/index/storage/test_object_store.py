@@ -43,7 +43,8 @@ from tocsin.index.tools.inspection import find_damage
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.expression import In
 from tocsin.schemas.records import Subscription
-from tocsin.stream.workers import spool, task_progress
+from tocsin.stream.formats import spool
+from tocsin.stream.workers import task_progress
 
 ENGINE = OracleEngine()
 BUCKET = "tocsin-tests"

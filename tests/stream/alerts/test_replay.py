@@ -25,8 +25,8 @@ from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.stream.alerts import spool, waiting
 from tocsin.stream.encoding import record_times
 from tocsin.stream.encoding.alert_log import MARKER_KEY, MATCHES_PREFIX, Marker, decode_matches
+from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 from tocsin.stream.workers import alert_messages, matcher
-from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
 
 SECOND = MINUTE // 60
 PARTITIONS = 3

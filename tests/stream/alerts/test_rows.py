@@ -19,15 +19,16 @@ from tocsin.index.segments.shards import Shard
 from tocsin.schemas.codecs.avro_notification import notification_as_json
 from tocsin.stream.alerts.records import AlertEncoder
 from tocsin.stream.encoding.alert_log import decode_matches
-from tocsin.stream.workers import alert_messages, matcher, rows
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.encoding import Encoding, schema_prefix
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.encoding import Encoding, schema_prefix
+from tocsin.stream.formats.transaction_parts import rows_of
+from tocsin.stream.workers import alert_messages, matcher
 from tocsin.stream.workers.indexer import write_shards
 from tocsin.stream.workers.matcher import MatchTask
 from tocsin.stream.workers.shard_candidates import ORDER
 from tocsin.stream.workers.shard_merge import merge_batches
 from tocsin.stream.workers.topic_dispatch import match_by_topic, shard_candidates_by_topic
-from tocsin.stream.workers.transaction_parts import rows_of
 
 RUN = {"filter": "x = 1", "alert": {"per": ["$topic"], "on_change": True}}
 

@@ -18,8 +18,8 @@ from tocsin.stream.alerts.replay import LogReplay
 from tocsin.stream.alerts.snapshots import restore
 from tocsin.stream.encoding.alert_log import SNAPSHOT_PREFIX, Message
 from tocsin.stream.encoding.record_times import MAX_WRONG
+from tocsin.stream.formats.encoding import Encoding
 from tocsin.stream.workers import alert_messages, matcher
-from tocsin.stream.workers.encoding import Encoding
 
 SECOND, HOUR = MINUTE // 60, 60 * MINUTE
 START, RECORDS = 1_000 * HOUR, 5_000

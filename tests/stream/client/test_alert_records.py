@@ -16,9 +16,9 @@ from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, AvroNotificati
 from tocsin.schemas.records import AlertDetails
 from tocsin.stream.client.streams import format_alert
 from tocsin.stream.commands.client.listen import _describe_alert, _matches, _table
+from tocsin.stream.formats.record_headers import copied_headers
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.server import policy_schema
-from tocsin.stream.workers.record_headers import copied_headers
 
 ALERT = {"key": {"host": ["a\x1b"], "zone": []}, "status": "resolved"}
 AVRO = AvroNotificationEncoder()

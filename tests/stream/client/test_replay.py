@@ -5,7 +5,7 @@ import msgspec
 import tocsin
 from tocsin.stream.client.replay import REPLAY_HEADER, SUPERSEDED
 from tocsin.stream.client.transaction import Transactions
-from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
+from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 
 LONG = "a = 1 and b = 2 and c = 3"
 

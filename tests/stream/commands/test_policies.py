@@ -21,10 +21,10 @@ from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.stream.commands.client import alerts_firing
 from tocsin.stream.commands.support import kafka, listing
 from tocsin.stream.counts.store import CountStore
+from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 from tocsin.stream.sampling.policy_preview import preview_policy
 from tocsin.stream.sampling.preview_report import report_preview
 from tocsin.stream.sampling.recent_events import History, Sample
-from tocsin.stream.workers.record_headers import ORIGINAL_TIME_HEADER
 
 HOT = {"per": ["host"], "on_change": True, "for": "5m", "resolved": True}
 PATTERN = json.dumps({"event_pattern": {"a": [1]}, "alert": {"cooldown": "1m"}})

@@ -19,9 +19,9 @@ from tocsin.index.segments.segment import write_segment
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Event, Subscription
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats import reference_decoding
+from tocsin.stream.formats.decoding import Decoding
 from tocsin.stream.sampling import recent_events as sample
-from tocsin.stream.workers import reference_decoding
-from tocsin.stream.workers.decoding import Decoding
 
 
 def test_verify_exits_with_0_when_nothing_differs(index: Path, tmp_path: Path) -> None:

@@ -15,8 +15,9 @@ from tocsin.index.storage.directory import IndexDirectory
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats import rows
 from tocsin.stream.monitoring.ratification import FindingLog
-from tocsin.stream.workers import matcher, rows
+from tocsin.stream.workers import matcher
 from tocsin.stream.workers.cpu_budget import CpuBudget
 
 LOST, INVENTED = "lost 'it'\x1b[2J\n$(x)\0", "-é%41"

@@ -24,11 +24,11 @@ from tocsin.stream.client.dead_letters import decode_dead_letter
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.commit.record_writer import RecordWriter
 from tocsin.stream.commit.run_claim import RunClaim
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.rows import Kind
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.queries.task_commits import TaskCommits
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.rows import Kind
 
 NOW = time.time_ns() // 1_000_000
 

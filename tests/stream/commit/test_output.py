@@ -13,8 +13,8 @@ from tests.e2e.harness import set_topic_config
 from tests.support.stream.own_topics import settings_of_its_own
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.formats import rows
 from tocsin.stream.kafka.topics import ensure_topics
-from tocsin.stream.workers import rows
 
 PATIENCE = 60
 

@@ -16,7 +16,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.commit.output import ATTEMPTS, TransactionalOutput
 from tocsin.stream.config.settings import load_settings
-from tocsin.stream.workers import rows, transaction_parts
+from tocsin.stream.formats import rows, transaction_parts
 
 Failure = BaseException | None
 

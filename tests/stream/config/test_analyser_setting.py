@@ -28,11 +28,11 @@ from tocsin.schemas.records import DeadLetter
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.driver.compactor import Compactor
 from tocsin.stream.driver.job import Job
-from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.decoding import Decoding
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.workers.indexer import IndexedPartition, index_records
 from tocsin.stream.workers.matcher import MatchTask, match_batches
-from tocsin.stream.workers.spool import SpoolPlan
 
 FILTERS = {
     "word": "text has any ('spark'^2)",

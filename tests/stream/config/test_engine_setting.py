@@ -21,13 +21,13 @@ from tocsin.index.segments.manifest import latest
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.spark import daemon
 from tocsin.stream.spark.session import spark_settings
-from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.decoding import Decoding
 from tocsin.stream.workers.indexer import IndexedPartition, index_records
 from tocsin.stream.workers.matcher import MatchTask, match_batches
-from tocsin.stream.workers.spool import SpoolPlan
 
 Answer = tuple[IndexedPartition, list[DeadLetter]]
 

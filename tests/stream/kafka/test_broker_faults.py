@@ -18,11 +18,11 @@ from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.query_names import group_of
 from tocsin.stream.config.settings import Settings, load_settings
+from tocsin.stream.formats import rows
 from tocsin.stream.kafka import client_config, clients, output_topics
 from tocsin.stream.kafka.acknowledged import AcknowledgedEnd
 from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.topic_identity import TopicIdentity
-from tocsin.stream.workers import rows
 
 pytestmark = pytest.mark.slow
 

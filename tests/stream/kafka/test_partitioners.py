@@ -15,9 +15,9 @@ from tests.support.stream.worker_records import absorb_task
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats import rows
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.partitioners import PartitionCheck, murmur2, partition_of
-from tocsin.stream.workers import rows
 from tocsin.stream.workers.indexer import IndexedPartition, index_records
 
 KEYS = [b"s", b"abc", b"0123", b"s-42", "größe".encode(), b"x" * 101, *(f"s{n}".encode() for n in range(60))]

@@ -18,12 +18,12 @@ from tocsin.index.segments.manifest import IndexGone, latest, publish, versions
 from tocsin.index.segments.pins import pinned_versions
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.commit.progress import IndexProgress
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.queries import worker_pass
 from tocsin.stream.queries.event_query import EventBatches
-from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.decoding import Decoding
 from tocsin.stream.workers.matcher import MatchTask
-from tocsin.stream.workers.spool import SpoolPlan
 
 
 def _batches(index: Path, checkpoint: Path) -> EventBatches:

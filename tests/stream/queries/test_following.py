@@ -16,12 +16,13 @@ from tocsin.index.segments.manifest import latest, read_manifest
 from tocsin.index.segments.pins import pinned_versions
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.checkpoint import last_batches
+from tocsin.stream.formats import rows
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.monitoring.status import status_of
 from tocsin.stream.queries import recent_records, subscription_query
 from tocsin.stream.queries.query_plans import QueryPlans
-from tocsin.stream.workers import indexer, rows
+from tocsin.stream.workers import indexer
 
 
 class Following(Indexing):

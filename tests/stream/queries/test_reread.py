@@ -18,11 +18,11 @@ from benchmarks.support.processes import children_of, command_of, outermost
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.checkpoint import UnreadableCheckpoint, batch_start_offsets
 from tocsin.stream.config.settings import Settings, load_settings
+from tocsin.stream.formats import pieces
 from tocsin.stream.kafka import clients, ranges
 from tocsin.stream.queries import reread
 from tocsin.stream.queries.reread import Rereader, read_ranges
 from tocsin.stream.spark.heartbeat import beat
-from tocsin.stream.workers import pieces
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

@@ -2,8 +2,8 @@
 
 import pyarrow as pa
 
+from tocsin.stream.formats.record_headers import COLUMN_TYPE, BatchHeaders
 from tocsin.stream.queries.running_queries import HEADERS
-from tocsin.stream.workers.record_headers import COLUMN_TYPE, BatchHeaders
 
 RECORDS = [
     None,

@@ -44,6 +44,7 @@ from tocsin.schemas.records import Subscription
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.counts.recorder import MatchRecorder
 from tocsin.stream.driver.supervisor import Supervisor
+from tocsin.stream.formats import rows
 from tocsin.stream.monitoring.endpoint import JobState
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics
@@ -52,7 +53,6 @@ from tocsin.stream.queries.query_plans import QueryPlans
 from tocsin.stream.standby import follower
 from tocsin.stream.startup.index_claim import IndexClaim
 from tocsin.stream.startup.preparation import Preparation
-from tocsin.stream.workers import rows
 
 
 @pytest.fixture(scope="module")

@@ -22,10 +22,10 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.common.offsets import Offsets
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.queries.subscription_query import SubscriptionBatches
 from tocsin.stream.queries.worker_pass import WorkerFunction
-from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.spool import SpoolPlan
 
 Commit = Callable[[Sequence[pa.RecordBatch], Offsets], None]
 Partition: TypeAlias = pa.RecordBatch | pa.Table

@@ -10,9 +10,9 @@ import pytest
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.progress import IndexProgress, Stopping
+from tocsin.stream.formats import rows
 from tocsin.stream.queries import reread, worker_pass
 from tocsin.stream.queries.worker_pass import pass_through_workers
-from tocsin.stream.workers import rows
 
 ANSWER = rows.record_batch(rows.NOTIFICATION, [b"id"], [b"value"])
 POSTPONED = rows.record_batch(rows.POSTPONED, [None], [b"the registry does not answer"])

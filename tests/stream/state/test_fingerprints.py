@@ -13,9 +13,9 @@ from tocsin.index.segments.digests import digests_of
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.records import Subscription
+from tocsin.stream.formats.entries import Entry
 from tocsin.stream.state.index_contents import IndexContents
 from tocsin.stream.state.store import Fingerprint, StateStore
-from tocsin.stream.workers.entries import Entry
 
 VARIANTS = [
     {},

@@ -8,13 +8,13 @@ import pyarrow as pa
 
 from tocsin.index.segments.digests import digests_of
 from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.entries import Entry, encode_entry
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.resolver import Resolver
 from tocsin.stream.state.store import StateStore
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.entries import Entry, encode_entry
 from tocsin.stream.workers.indexer import IndexTask, index_records
-from tocsin.stream.workers.spool import SpoolPlan
 
 SMALL, LARGE = (b'{"expression":{"op":"in","attribute":"a","values":["%b"]}}' % text for text in (b"x", b"x" * 300))
 

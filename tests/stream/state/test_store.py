@@ -12,11 +12,11 @@ import pytest
 
 from tests.support.stream.local_state import downgrade, pack_eagerly
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.formats.entries import Entry, encode_entry
 from tocsin.stream.state import block_format, block_locator, entry_rows
 from tocsin.stream.state.entry_columns import EntryColumns, are_ordinary, decode_ordinary
 from tocsin.stream.state.store import FILE, Fingerprint, StateStore, Status
 from tocsin.stream.state.summary import digest_of
-from tocsin.stream.workers.entries import Entry, encode_entry
 
 IDS = [b"s%d" % number for number in range(60)] + [b"\xff", b"a\nb", "é".encode(), b"x" * 40_000]
 

@@ -6,11 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from tests.stream.queries.test_following import Following
+from tocsin.stream.formats.entries import Entry, merge, write_entry
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.queries import subscription_query
 from tocsin.stream.state.ties import WARNING_SECONDS, TieLog, is_tie
-from tocsin.stream.workers.entries import Entry, merge, write_entry
 
 
 def write(partition, offset, timestamp, record=b"a"):

@@ -8,8 +8,9 @@ from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.loading import loader
 from tocsin.index.segments.segment import Segment
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
+from tocsin.stream.formats import rows
 from tocsin.stream.kafka.partitioners import PartitionCheck
-from tocsin.stream.workers import indexer, rows
+from tocsin.stream.workers import indexer
 
 USUAL = [(b"s%d" % n, {"filter": f"a = {n}", "topic": f"t{n % 2}", "labels": {"user": f"u{n}"}}) for n in range(90)]
 POLICIES = [(b"p%d" % n, {"filter": f"t has 'w{n}'", "alert": {"cooldown": "1m"}}) for n in range(70)]

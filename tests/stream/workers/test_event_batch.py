@@ -29,10 +29,11 @@ from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER, add_registry_p
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
-from tocsin.stream.workers import event_batch, matcher, rows
-from tocsin.stream.workers.decoding import Decoding, event_decoder
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.decoding import Decoding, event_decoder
+from tocsin.stream.formats.record_headers import with_metadata
+from tocsin.stream.workers import event_batch, matcher
 from tocsin.stream.workers.event_batch import decode_batch
-from tocsin.stream.workers.record_headers import with_metadata
 
 
 @pytest.fixture(scope="module")

@@ -19,22 +19,22 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import DeadLetter, Event
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.match_task import JobRanking, MatchTask
+from tocsin.stream.formats.original_records import decode_original, split_forwarded
+from tocsin.stream.formats.routing_rules import RoutingRules
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.spool import SpoolPlan
+from tocsin.stream.formats.transaction_parts import rows_of
 from tocsin.stream.kafka.acls import required_acls
 from tocsin.stream.startup.body_check import check_no_body_is_read
 from tocsin.stream.startup.config_checks import event_decoding, notification_encoding
-from tocsin.stream.workers import rows
 from tocsin.stream.workers.indexer import index_records
-from tocsin.stream.workers.match_task import JobRanking, MatchTask
 from tocsin.stream.workers.matcher import decode_block, index_reader, match_batches
-from tocsin.stream.workers.original_records import decode_original, split_forwarded
 from tocsin.stream.workers.ratifier import Answered
-from tocsin.stream.workers.routing_rules import RoutingRules
-from tocsin.stream.workers.rows import Kind
 from tocsin.stream.workers.shard_candidates import ORDER, shard_candidates
 from tocsin.stream.workers.shard_merge import merge_batches
-from tocsin.stream.workers.spool import SpoolPlan
 from tocsin.stream.workers.tombstones import match_tombstones
-from tocsin.stream.workers.transaction_parts import rows_of
 from tocsin.testing import MemoryClient
 
 FORWARD = "job.emit=forward"

@@ -23,14 +23,15 @@ from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
-from tocsin.stream.workers import matcher, ratifier, rows
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.match_task import JobRanking, MatchTask
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.spool import SpoolPlan
+from tocsin.stream.formats.transaction_parts import rows_of
+from tocsin.stream.workers import matcher, ratifier
 from tocsin.stream.workers.cpu_budget import CpuBudget
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.match_task import JobRanking, MatchTask
 from tocsin.stream.workers.prober import Prober
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.spool import SpoolPlan
-from tocsin.stream.workers.transaction_parts import rows_of
 
 FIRST = {f"s{n:02}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 4})", "labels": {"g": str(n % 2)}} for n in range(20)} | {
     "key": {"filter": "`$key` starts with 'k1'"},

@@ -20,13 +20,13 @@ from tocsin.schemas.codecs.avro_schemas import bundled_schema
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import DeadLetter
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.encoding import Encoding
+from tocsin.stream.formats.record_headers import COLUMN_TYPE, BatchHeaders, with_metadata
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.kafka.dead_letter_record import dead_letter_record
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.encoding import Encoding
 from tocsin.stream.workers.matcher import MatchTask, index_reader
-from tocsin.stream.workers.record_headers import COLUMN_TYPE, BatchHeaders, with_metadata
-from tocsin.stream.workers.spool import SpoolPlan
 
 FILTERS = {
     "body": "n = 1",

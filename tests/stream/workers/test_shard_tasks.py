@@ -19,16 +19,17 @@ from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Event
+from tocsin.stream.formats import pieces, rows, spool
+from tocsin.stream.formats.decoding import Decoding, EventDecoder, event_decoder
+from tocsin.stream.formats.match_task import JobRanking
+from tocsin.stream.formats.spool import SpoolPlan
+from tocsin.stream.formats.transaction_parts import Row, TransactionParts
 from tocsin.stream.queries.shard_pass import match_shards
-from tocsin.stream.workers import event_batch, pieces, rows, spool
-from tocsin.stream.workers.decoding import Decoding, EventDecoder, event_decoder
+from tocsin.stream.workers import event_batch
 from tocsin.stream.workers.indexer import IndexedPartition, index_records
-from tocsin.stream.workers.match_task import JobRanking
 from tocsin.stream.workers.matcher import MatchTask, match_batches
 from tocsin.stream.workers.shard_candidates import ORDER, SCHEMA, shard_candidates
 from tocsin.stream.workers.shard_merge import merge_batches
-from tocsin.stream.workers.spool import SpoolPlan
-from tocsin.stream.workers.transaction_parts import Row, TransactionParts
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

@@ -15,11 +15,11 @@ from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import DeadLetter
-from tocsin.stream.workers import rows, spool
-from tocsin.stream.workers.decoding import Decoding, RegistryFailure
+from tocsin.stream.formats import rows, spool
+from tocsin.stream.formats.decoding import Decoding, RegistryFailure
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.workers.indexer import IndexedPartition, index_records, partition_decoder
 from tocsin.stream.workers.matcher import GREGORIAN_MILLIS, MatchTask, match_batches
-from tocsin.stream.workers.spool import SpoolPlan
 
 
 def _index_batches(index: Path, *batches: pa.RecordBatch) -> tuple[IndexedPartition, list[DeadLetter]]:

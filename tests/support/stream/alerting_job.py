@@ -24,6 +24,8 @@ from tocsin.stream.commit.task_rows import keep_in_partition, merge_unless_faile
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.common.offsets import SourceTopics
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.record_headers import COLUMN_TYPE
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.topics import ensure_topics
@@ -32,9 +34,7 @@ from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.queries.query_plans import QueryPlans
 from tocsin.stream.startup.config_checks import notification_encoding
 from tocsin.stream.startup.preparation import Preparation
-from tocsin.stream.workers import rows
 from tocsin.stream.workers.indexer import IndexTask, write_shards
-from tocsin.stream.workers.record_headers import COLUMN_TYPE
 from tocsin.stream.workers.shard_candidates import ORDER, shard_candidates
 from tocsin.stream.workers.shard_merge import merge_batches
 

@@ -21,6 +21,8 @@ from tocsin.stream.commit.task_rows import keep_in_partition, merge_unless_faile
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.common.offsets import SourceTopics
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.topics import ensure_topics
@@ -29,10 +31,8 @@ from tocsin.stream.queries.event_query import EventBatches
 from tocsin.stream.queries.match_passes import MatchPasses
 from tocsin.stream.queries.task_commits import TaskCommits
 from tocsin.stream.startup.preparation import Preparation
-from tocsin.stream.workers import rows
 from tocsin.stream.workers.shard_candidates import ORDER
 from tocsin.stream.workers.shard_merge import merge_batches
-from tocsin.stream.workers.spool import SpoolPlan
 from tocsin.stream.workers.topic_dispatch import match_by_topic, shard_candidates_by_topic
 
 END = {0: len(EVENTS), 1: len(EVENTS)}

@@ -18,6 +18,8 @@ from tocsin.schemas.filters.parser import format_filter
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.config.query_names import state_topic_of
+from tocsin.stream.formats.record_headers import COLUMN_TYPE
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.kafka.ranges import read_range
@@ -29,8 +31,6 @@ from tocsin.stream.startup.preparation import Preparation
 from tocsin.stream.startup.state_loading import StateLoader
 from tocsin.stream.state.store import FILE
 from tocsin.stream.workers.indexer import IndexTask, index_records
-from tocsin.stream.workers.record_headers import COLUMN_TYPE
-from tocsin.stream.workers.spool import SpoolPlan
 
 FILLER = b"filler"
 """The id of the tombstones that close a log segment, so that Kafka can compact it."""

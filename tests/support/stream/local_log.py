@@ -26,13 +26,13 @@ from tocsin.stream.encoding.alert_log import (
     Message,
     Start,
 )
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.encoding import Encoding
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.encoding import Encoding
+from tocsin.stream.formats.rows import Kind
+from tocsin.stream.formats.spool import SpoolPlan
+from tocsin.stream.formats.transaction_parts import rows_of
 from tocsin.stream.workers.indexer import IndexTask, write_shards
 from tocsin.stream.workers.matcher import MatchTask, index_reader, match_batches
-from tocsin.stream.workers.rows import Kind
-from tocsin.stream.workers.spool import SpoolPlan
-from tocsin.stream.workers.transaction_parts import rows_of
 
 TOPIC = "events"
 

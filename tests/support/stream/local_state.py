@@ -6,9 +6,9 @@ from contextlib import closing
 
 import msgspec
 
+from tocsin.stream.formats.entries import encode_entry
 from tocsin.stream.state import block_format, block_locator, id_order, store
 from tocsin.stream.state.store import FILE, StateStore
-from tocsin.stream.workers.entries import encode_entry
 
 SCHEMA_0_3_0 = """
     CREATE TABLE entries (id BLOB PRIMARY KEY, entry BLOB NOT NULL, deleted_at REAL);

@@ -11,10 +11,10 @@ import pyarrow as pa
 from tocsin.index.reference.routing import Router, without_ranking
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import ValidationError
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.match_task import JobRanking
+from tocsin.stream.formats.reference_decoding import decode_record
 from tocsin.stream.queries.reread import SCHEMA
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.match_task import JobRanking
-from tocsin.stream.workers.reference_decoding import decode_record
 
 
 class Record(NamedTuple):

@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 import pyarrow as pa
 
-from tocsin.stream.workers.decoding import Decoding
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.spool import SpoolPlan
 from tocsin.stream.workers.indexer import IndexTask
-from tocsin.stream.workers.spool import SpoolPlan
 
 RECORDS = pa.schema(
     [

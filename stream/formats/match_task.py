@@ -15,9 +15,9 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.schemas.records import DeadLetter, Event, Ranking
 from tocsin.stream.common.offsets import Offsets
-from tocsin.stream.workers import spool
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.encoding import Encoding, NotificationEncoder, notification_encoder
+from tocsin.stream.formats import spool
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.encoding import Encoding, NotificationEncoder, notification_encoder
 
 
 class JobRanking(msgspec.Struct, frozen=True):

@@ -13,8 +13,8 @@ from tocsin.schemas.codecs.protobuf.event_decoder import ProtobufEventDecoder
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
 from tocsin.schemas.codecs.registry.lookup import RegistryUnavailable, SchemaCache
 from tocsin.schemas.functions.record_types import without_types
-from tocsin.stream.workers.decoding import Decoding, event_decoder
-from tocsin.stream.workers.registry import RegistryClient
+from tocsin.stream.formats.decoding import Decoding, event_decoder
+from tocsin.stream.formats.registry import RegistryClient
 
 pytestmark = pytest.mark.exhaustive
 

@@ -5,8 +5,8 @@ import pyarrow as pa
 
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.common.offsets import SourceTopics
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.transaction_parts import TransactionParts, separate_dead_letters, topic_row
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.transaction_parts import TransactionParts, separate_dead_letters, topic_row
 
 TOPICS = SourceTopics(("a", "b"))
 

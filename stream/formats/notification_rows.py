@@ -14,11 +14,11 @@ from tocsin.index.columns.joined_rows import Column, Lookup, as_lookups, join, j
 from tocsin.schemas.codecs.avro_notification import Emit
 from tocsin.stream.common.arrow_columns import Int32s, distinct_rows, from_arrow, run_bounds, to_arrow
 from tocsin.stream.encoding.columns import MatchColumns
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.encoding import Encoding, column_format, schema_prefix
-from tocsin.stream.workers.original_records import forwarded_rows
-from tocsin.stream.workers.pieces import pieces
-from tocsin.stream.workers.rows import Kind
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.encoding import Encoding, column_format, schema_prefix
+from tocsin.stream.formats.original_records import forwarded_rows
+from tocsin.stream.formats.pieces import pieces
+from tocsin.stream.formats.rows import Kind
 
 _PAIR, _TRIPLE, _EMPTY_LIST, _BYTES = b"\x92", b"\x93", b"\x90", 0xC6
 """MessagePack's markers for short arrays, and for bytes with a 32-bit length."""

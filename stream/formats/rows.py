@@ -23,6 +23,9 @@ from tocsin.stream.counts.tally import MatchTally
 STORE_OUTAGE = b"the object store does not answer the worker on "
 """Begins the reason of a task that is postponed for this cause."""
 
+LAST = 2**63 - 1
+"""The offset of a shard's rows that belong to no event, which sorts them last."""
+
 
 class Kind(IntEnum):
     """Every kind of row. The merge of shards relies on their order: dead letters, then heads, then matches."""
@@ -62,7 +65,7 @@ class Kind(IntEnum):
     FINDING = 23
     """value: a `Finding` in MessagePack."""
     FORWARDED = 24
-    """key: an event's; value: a topic and the rest of the record; see `tocsin.stream.workers.original_records`."""
+    """key: an event's; value: a topic and the rest of the record; see `tocsin.stream.formats.original_records`."""
     UNMATCHED = 25
     """key: an event's; value: the rest of its record. From a shard, the value is empty if it is only counted."""
     WARNING = 29

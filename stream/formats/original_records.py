@@ -14,10 +14,10 @@ from tocsin.index.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.columns.joined_rows import Column, Lookup, as_lookups, join_measured, joined_lengths
 from tocsin.stream.common.arrow_columns import Int32s, from_arrow, run_bounds, to_arrow, to_list
 from tocsin.stream.encoding.columns import MatchColumns
-from tocsin.stream.workers import rows
-from tocsin.stream.workers.pieces import pieces
-from tocsin.stream.workers.record_headers import BatchHeaders
-from tocsin.stream.workers.rows import Kind
+from tocsin.stream.formats import rows
+from tocsin.stream.formats.pieces import pieces
+from tocsin.stream.formats.record_headers import BatchHeaders
+from tocsin.stream.formats.rows import Kind
 
 Original = tuple[bytes | None, list[tuple[str, Any]] | None, int, str, int, int]
 """A record without its key: value, headers, timestamp in milliseconds, topic, partition and offset."""

@@ -14,10 +14,11 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.stream.counts.tally import MatchTally
+from tocsin.stream.formats import pieces, rows, spool
+from tocsin.stream.formats.decoding import Decoding
+from tocsin.stream.formats.encoding import Encoding, notification_encoder
 from tocsin.stream.kafka.dead_letter_record import record_bytes
-from tocsin.stream.workers import notifications, pieces, rows, spool
-from tocsin.stream.workers.decoding import Decoding
-from tocsin.stream.workers.encoding import Encoding, notification_encoder
+from tocsin.stream.workers import notifications
 from tocsin.stream.workers.matcher import MatchTask, index_reader
 
 ALPHABET = 'ab,"\\/\n\0\x1f\x7f é\u2028😀{}'
