@@ -51,6 +51,7 @@ def test_a_program_written_for_the_release_runs_on_the_wheel(environment, tmp_pa
     assert "[b'late', b'jfk']" in run(environment / "bin" / "python", program, "idx", cwd=tmp_path)
 
 
+@pytest.mark.exhaustive
 def test_the_job_imports_nothing_from_the_working_directory(environment, broker, tmp_path):
     write_user_modules(tmp_path, "tocsin.py", "numpy.py", "pyarrow.py")
     job = JobUnderTest(broker.bootstrap_servers, Topics(), tmp_path)

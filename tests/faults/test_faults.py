@@ -20,6 +20,7 @@ def assert_survives(kinds, folder, commit, shards=1, standby=False):
     assert report.total.right > 1_000
 
 
+@pytest.mark.exhaustive
 def test_a_committing_driver_survives_faults_of_the_workers_the_broker_and_the_disk(tmp_path):
     """The chains of kills in tests/e2e cover the other restarts."""
     assert_survives(FAULTS.keys() - RESTARTS - {*TASK_FAULTS, *ATTEMPT_FAULTS} | {DISK}, tmp_path, "driver")

@@ -48,6 +48,7 @@ def test_the_documented_examples_are_the_real_output(index: Path, event: str, id
     assert f"```text\n{drawn}\n```\n" in page
 
 
+@pytest.mark.exhaustive
 def test_a_large_tree_shows_the_deciding_nodes_and_counts_the_rest(event: str, tmp_path: Path) -> None:
     many = [f"a{n} = 1" for n in range(7_500)]
     filters = {
