@@ -210,10 +210,9 @@ class Segment:
         """Return a segment in memory, under a new name."""
         return cls._from_file(files.unique_name(), pack_arrays(KIND, notes, arrays))
 
-    def content(self, with_index: bool = True) -> tuple[dict[str, str], dict[str, npt.NDArray[Any]]]:
+    def content(self) -> tuple[dict[str, str], dict[str, npt.NDArray[Any]]]:
         """Return the arguments of `of_content`, without copying any array."""
-        arrays = self.file.arrays.items()
-        return dict(self.file.notes), {name: a for name, a in arrays if with_index or not name.startswith("engine/")}
+        return dict(self.file.notes), dict(self.file.arrays)
 
     @classmethod
     def _from_file(cls, name: str, file: ArrayFile) -> Segment:

@@ -72,7 +72,6 @@ def _read_in_body(subscription: Subscription) -> Iterator[tuple[str, str]]:
     if subscription.scope is not None:
         yield from (("$.scope", name) for name in body_names(subscription.scope))
     if (policy := subscription.alert) is not None:
-        names = *policy.per, policy.distinct, policy.changed, policy.sum
-        yield from (("$.alert", name) for name in names if name and is_in_body(name))
+        yield from (("$.alert", name) for name in policy.attributes if is_in_body(name))
     if (until := until_subscription(subscription)) is not None:
         yield from (("$.alert.until", name) for name in body_names(until.expression))
