@@ -6,7 +6,7 @@ import threading
 import warnings
 from contextlib import suppress
 
-from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka import Consumer, KafkaException
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.client.sharing import BROKERS, Lazy, Resource, SharedCall
@@ -17,6 +17,7 @@ from tocsin.stream.config.query_names import SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.errors import AUTHORIZATION_ERRORS
+from tocsin.stream.kafka.producer import Producer
 from tocsin.stream.kafka.topics import ensure_topics
 
 __all__ = ["ACKNOWLEDGE_SECONDS", "Connection", "Lazy", "Resource"]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer
+from confluent_kafka import KafkaError, KafkaException, Message
 
 from tocsin.stream.client.connection import ACKNOWLEDGE_SECONDS, Connection
 from tocsin.stream.client.events import producer_options
@@ -16,6 +16,7 @@ from tocsin.stream.client.results import DeadLetter, Replay
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
+from tocsin.stream.kafka.producer import Producer
 
 
 def redeliver(connection: Connection, letters: Sequence[DeadLetter], result: Replay) -> None:
@@ -58,10 +59,10 @@ def _send(settings: Settings, topic: str, letters: Sequence[DeadLetter], result:
         options = producer_options(letter.headers, letter.event_timestamp)
         try:
             producer.produce(topic, letter.value, letter.key, on_delivery=partial(note, number), **options)
+            if producer.flush(ACKNOWLEDGE_SECONDS):
+                break
         except KafkaException as error:
             outcomes[number] = error.args[0]
-        if producer.flush(ACKNOWLEDGE_SECONDS):
-            break
     for number, letter in enumerate(letters):
         if number not in outcomes:
             result.skipped.append((letter, f"the brokers do not acknowledge records for {topic}; try again"))

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
+from contextlib import suppress
 from types import TracebackType
 from typing import Any, Self
 
@@ -92,7 +94,13 @@ class Sender:
 
     def serve(self, seconds: float) -> None:
         """Process delivery reports for up to ``seconds``."""
-        self._producer.poll(seconds)
+        self._serve_with(self._producer.poll, seconds)
+
+    def _serve_with(self, call: Callable[[float], int], seconds: float) -> None:
+        try:
+            call(seconds)
+        except KafkaException as error:  # fatal
+            self._error = error.args[0]
         if self._error is not None:
             raise self._delivery_error(self._error)
 
@@ -105,7 +113,7 @@ class Sender:
                     f"the brokers have not acknowledged {format_count(left, 'record')}, which may still be delivered; "
                     f"check the brokers and try again"
                 )
-            self._producer.flush(0.05)
+            self._serve_with(self._producer.flush, 0.05)
             self.serve(0)
 
     def __enter__(self) -> Self:
@@ -117,7 +125,8 @@ class Sender:
         if kind is None:
             self.flush()
         else:
-            self._producer.flush(deadline.left(2) if self._sent > self.acknowledged else 0)
+            with suppress(TocsinError):  # the first error is already on its way
+                self._serve_with(self._producer.flush, deadline.left(2) if self._sent > self.acknowledged else 0)
 
     def _delivered(self, error: KafkaError | None, record: Message) -> None:
         if error is None:

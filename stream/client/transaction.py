@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer
+from confluent_kafka import KafkaError, KafkaException, Message
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import ConflictError
@@ -19,6 +19,7 @@ from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.dead_letter_record import Headers
 from tocsin.stream.kafka.errors import SIZE_REMEDY, as_acl_error
+from tocsin.stream.kafka.producer import Producer
 
 ATTEMPTS = 3
 """Maximum attempts at a retriable call."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from typing import Any
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.budget import TransactionBudget
@@ -20,6 +20,7 @@ from tocsin.stream.config.query_names import SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.output_topics import OutputTopics
+from tocsin.stream.kafka.producer import Producer
 
 ATTEMPTS = 4
 """Maximum attempts at a transaction that Kafka asks to abort, and at a retriable call."""

@@ -27,7 +27,7 @@ from typing import NamedTuple
 
 import msgspec
 import pyarrow as pa
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.budget import PART_OF_TIMEOUT, TransactionBudget
@@ -45,6 +45,7 @@ from tocsin.stream.formats.rows import Kind
 from tocsin.stream.formats.transaction_parts import RECORD_KINDS, Row, rows_of
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.output_topics import OutputTopics
+from tocsin.stream.kafka.producer import Producer
 
 HELD_BYTES = 8_000_000
 """Output that a task collects before it opens a transaction. Slow matching with little output then cannot time out."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, cast
 
 import msgspec
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Notification
@@ -17,6 +17,7 @@ from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.errors import unreachable_error
+from tocsin.stream.kafka.producer import Producer
 
 POLL_SECONDS = 0.005
 FLUSH_SECONDS = 60.0

@@ -1,0 +1,27 @@
+"""The producer of confluent-kafka, with a `flush` that does not lose a fatal error."""
+
+from __future__ import annotations
+
+import math
+import time
+
+import confluent_kafka
+
+STEP_SECONDS = 0.15
+"""confluent-kafka divides a flush of 0.2 s or more into steps."""
+
+
+class Producer(confluent_kafka.Producer):
+    """A producer whose `flush` raises KafkaException for a fatal error, such as being fenced.
+
+    confluent-kafka raises that exception in one step of a long flush, and still takes the next step. A callback that
+    runs there destroys the exception, and the call ends in a SystemError.
+    """
+
+    def flush(self, timeout: float = -1) -> int:
+        """Wait for the queued records, without a limit if ``timeout`` is negative. Return how many are left."""
+        end = math.inf if timeout < 0 else time.monotonic() + timeout
+        while True:
+            left: int = super().flush(min(STEP_SECONDS, max(0.0, end - time.monotonic())))
+            if not left or time.monotonic() >= end:
+                return left

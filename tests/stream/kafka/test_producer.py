@@ -1,0 +1,52 @@
+"""A fenced producer says so, whichever call learns of it and whatever callbacks follow."""
+
+import time
+from contextlib import suppress
+
+import pytest
+from confluent_kafka import KafkaError, KafkaException
+
+from tests.support.stream.own_topics import settings_of_its_own
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.producer import Producer
+from tocsin.stream.kafka.topics import ensure_topics
+
+PATIENCE = 60
+
+
+def handle_an_exception(error, record):
+    with suppress(KeyError):
+        raise KeyError
+
+
+@pytest.mark.parametrize("method", ["poll", "flush", "commit_transaction"])
+def test_a_fenced_producer_raises_its_fatal_error(broker, method):
+    settings = settings_of_its_own(broker, "topics.partitions=1")
+    ensure_topics(settings)
+    configuration = clients.transactional_producer(settings, settings.job.name)
+    fenced = Producer(configuration)
+    fenced.init_transactions(PATIENCE)
+    fenced.begin_transaction()
+    fenced.produce(settings.topics.events, b"first")
+    assert fenced.flush() == 0
+    Producer(configuration).init_transactions(PATIENCE)
+    fenced.produce(settings.topics.events, b"second", on_delivery=handle_an_exception)
+
+    def call_until_it_fails():
+        end = time.monotonic() + PATIENCE
+        while time.monotonic() < end:
+            getattr(fenced, method)(PATIENCE)
+
+    with pytest.raises(KafkaException) as raised:
+        call_until_it_fails()
+    assert (raised.value.args[0].code(), raised.value.args[0].fatal()) == (KafkaError._FENCED, True)
+
+
+@pytest.mark.parametrize("seconds", [0, 0.4])
+def test_a_flush_waits_for_its_timeout_and_returns_what_is_left(seconds):
+    producer = Producer({"log_level": 0})  # has no brokers
+    producer.produce("events", b"{}")
+    began = time.monotonic()
+    assert producer.flush(seconds) == 1
+    assert time.monotonic() - began >= seconds
+    producer.purge()
