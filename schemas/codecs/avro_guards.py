@@ -15,14 +15,25 @@ from fastavro import schemaless_reader
 from fastavro._read_py import read_data
 from fastavro.io.binary_decoder import BinaryDecoder
 
+from tocsin.schemas.codecs.avro_parsing import full_name
+
 _ITEMS_PER_BYTE: Final = 8
 _FREE_ITEMS: Final = 100_000
 """With `_ITEMS_PER_BYTE`, the limit on a record's array items. The compiled scanner must give up before it."""
 
+_MAX_VALUES_WITHOUT_BYTES: Final = 1_000
+"""Records that hold nothing can double their values with each level of nesting, and no decoder sees them."""
+
 
 def choose_reader(schema: Any, named: dict[str, Any]) -> Callable[[BytesIO, bool], Any]:
-    """Return a function that reads one record of a parsed schema, with or without the names of its unions' branches."""
-    if _reaches_itself(schema, named, frozenset(), set()) or _has_items_without_bytes(schema, named):
+    """Return a function that reads one record of a parsed schema, with or without the names of its unions' branches.
+
+    Raises
+    ------
+    ValueError
+        A type that takes no bytes has too many values.
+    """
+    if _has_items_without_bytes(schema, named) or _reaches_itself(schema, named, frozenset(), set()):
         return partial(_read_guarded, schema, {"writer": named, "reader": {}})
     return partial(_read_compiled, schema)
 
@@ -52,31 +63,42 @@ class _CountingDecoder(BinaryDecoder):
 
 
 def _has_items_without_bytes(schema: Any, named: dict[str, Any]) -> bool:
-    """Return whether a schema without recursion has an array of nulls, or of records or a fixed that hold nothing."""
-    is_empty: dict[str, bool] = {}
+    """Return whether a schema has an array of nulls, or of records or a fixed that hold nothing."""
+    counts: dict[str, int] = {}
     found = False
 
-    def visit(part: Any) -> bool:
-        """Return whether a type takes no bytes."""
+    def visit(part: Any) -> int:
+        """Return the number of values in a type that takes no bytes, and 0 for any other type."""
         nonlocal found
         if isinstance(part, list):
             for branch in part:
                 visit(branch)
-            return False
+            return 0
         if isinstance(part, str):
-            if part in named and part not in is_empty:
-                is_empty[part] = visit(named[part])
-            return is_empty.get(part, part == "null")
+            if part in named and part not in counts:
+                counts[part] = 0  # until it is known, which ends a recursion
+                counts[part] = visit(named[part])
+            return counts.get(part, int(part == "null"))
         if part["type"] == "array":
-            found = visit(part["items"]) or found
+            found = visit(part["items"]) > 0 or found
         elif part["type"] == "map":
             visit(part["values"])
         elif "fields" in part:
-            return all([visit(field["type"]) for field in part["fields"]])  # noqa: C419 (each field must be visited)
-        return bool(part["type"] == "null" or (part["type"] == "fixed" and part["size"] == 0))
+            fields = [visit(field["type"]) for field in part["fields"]]
+            return _check_count(part["name"], 1 + sum(fields)) if all(fields) else 0
+        return int(part["type"] == "null" or (part["type"] == "fixed" and part["size"] == 0))
 
     visit(schema)
     return found
+
+
+def _check_count(name: str, values: int) -> int:
+    if values > _MAX_VALUES_WITHOUT_BYTES:
+        raise ValueError(
+            f"the record {full_name(name):.80} has more than {_MAX_VALUES_WITHOUT_BYTES:,} values, and none of them "
+            "can hold data"
+        )
+    return values
 
 
 def _reaches_itself(schema: Any, named: dict[str, Any], inside: frozenset[str], done: set[str]) -> bool:

@@ -7,6 +7,7 @@ import pytest
 from tests.support.schemas.avro_records import body, record_of, rejection_of
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.event_bodies import encode_attributes, encode_record
+from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions import structure
 
 NOTHING = record_of(("none", "null"), name="Nothing")
@@ -42,6 +43,21 @@ def test_a_few_items_without_bytes_are_read(kind):
 )
 def test_an_array_cannot_claim_any_number_of_items(schema, end):
     assert rejection_of(AvroEventDecoder(schema).decode, b"\2" + body("long", 200_000) + end)[0] == "event.avro"
+
+
+def doubled(levels):
+    schema = record_of(name="L0")
+    for level in range(1, levels + 1):
+        schema = record_of(("a", schema), ("b", f"L{level - 1}"), name=f"L{level}")
+    return schema
+
+
+@pytest.mark.parametrize("others", [(), [("next", ["null", "R"])]], ids=["plain", "recursive"])
+def test_empty_records_cannot_double_without_limit(others):
+    end = b"\0" * len(others)
+    assert AvroEventDecoder(record_of(("n", "int"), ("empty", doubled(8)), *others)).decode(b"\2" + end).attributes
+    with pytest.raises(TocsinError, match="the record L9 has more than 1,000 values"):
+        AvroEventDecoder(record_of(("n", "int"), ("empty", doubled(40)), *others))
 
 
 def test_the_body_of_attributes_reads_each_object_once(monkeypatch):
