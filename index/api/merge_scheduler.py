@@ -12,7 +12,7 @@ from tocsin.index.api.memory_segments import delete_ids, merge_segments, open_se
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine
 from tocsin.index.indexing import merge_policy
-from tocsin.index.indexing.compaction import LARGE_MERGE, MERGES_AT_ONCE, stats_of
+from tocsin.index.indexing.compaction import has_room, stats_of
 from tocsin.index.search.reader import LiveSegment
 from tocsin.index.segments.building import Warn, log_warning
 
@@ -101,14 +101,14 @@ class MergeScheduler:
 
     def _start(self, inputs: list[LiveSegment]) -> None:
         """Start a merge, unless it has failed before or must wait until another has ended."""
-        sizes = [_count_live(inputs), *(_count_live(list(merge.inputs.values())) for merge in self.running)]
-        has_room = len(sizes) <= MERGES_AT_ONCE and sum(size > LARGE_MERGE for size in sizes) <= 1
-        if has_room and frozenset(live.segment.info.name for live in inputs) not in self._failed:
+        running = [_count_live(merge.inputs.values()) for merge in self.running]
+        has_failed = frozenset(live.segment.info.name for live in inputs) in self._failed
+        if has_room(_count_live(inputs), running) and not has_failed:
             self.running.append(BackgroundMerge(self._engine, inputs))
             self.running[-1].poll()
 
 
-def _count_live(segments: Sequence[LiveSegment]) -> int:
+def _count_live(segments: Iterable[LiveSegment]) -> int:
     return sum(live.entry.alive for live in segments)
 
 

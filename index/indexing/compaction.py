@@ -41,17 +41,19 @@ def startable_merges(directory: AnyPath | IndexDirectory, running: Sequence[Merg
     """Return the due merges that can start alongside ``running``, cheapest first, with at most one large merge."""
     alive = {stat.name: stat.alive for stat in stats_of(latest(directory).segments)}
 
-    def is_large(plan: MergePlan) -> bool:
-        return sum(alive.get(name, 0) for name in plan.inputs) > LARGE_MERGE
+    def size_of(plan: MergePlan) -> int:
+        return sum(alive.get(name, 0) for name in plan.inputs)
 
-    occupied = any(map(is_large, running))
     found: list[MergePlan] = []
-    busy = {name for plan in running for name in plan.inputs}
-    for plan in due_merges(directory, busy):
-        if not (occupied and is_large(plan)):
+    for plan in due_merges(directory, {name for plan in running for name in plan.inputs}):
+        if has_room(size_of(plan), [size_of(other) for other in (*running, *found)]):
             found.append(plan)
-            occupied = occupied or is_large(plan)
-    return found[: MERGES_AT_ONCE - len(running)]
+    return found
+
+
+def has_room(size: int, running: Sequence[int]) -> bool:
+    """Return whether a merge may start alongside the running ones. Sizes are numbers of live subscriptions."""
+    return len(running) < MERGES_AT_ONCE and not (size > LARGE_MERGE and max(running, default=0) > LARGE_MERGE)
 
 
 def stats_of(entries: Iterable[SegmentEntry]) -> list[SegmentStat]:
