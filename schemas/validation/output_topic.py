@@ -28,6 +28,6 @@ def check_topic_permitted(subscription: Subscription | None, permitted: Collecti
         raise ValidationError(
             "topic.not_permitted",
             f"the job may not write to the topic {subscription.topic}; omit the field, add the topic to the setting "
-            f"topics.outputs, or use one of: {', '.join(permitted):.300}",
+            f"topics.outputs if it is not one of the job's own, or use one of: {', '.join(permitted):.300}",
             "$.topic",
         )

@@ -32,7 +32,7 @@ def test_any_topic_but_a_permitted_one_is_a_dead_letter(tmp_path, condition):
     found = list(index_records(absorb_task(tmp_path, output_topics=("alerts",)), iter([batch])))
     letters = [msgspec.msgpack.decode(value, type=DeadLetter) for value in rows.values_of(found, rows.DEAD_LETTER)]
     assert [letter.reason for letter in letters] == list(reasons.values())
-    assert "add the topic to the setting topics.outputs, or use one of: alerts" in letters[0].message
+    assert "topics.outputs if it is not one of the job's own, or use one of: alerts" in letters[0].message
 
 
 def test_topics_survive_a_merge_and_an_export(tmp_path):
