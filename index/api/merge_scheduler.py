@@ -60,7 +60,7 @@ class MergeScheduler:
             self.running[0].finish()
         for merge in [merge for merge in self.running if merge.poll()]:
             self.running.remove(merge)
-            if by_name.keys() >= merge.inputs.keys():
+            if all(_descends_from(by_name.get(name), old) for name, old in merge.inputs.items()):
                 self._apply(merge, by_name, warn)
         self._failed = {inputs for inputs in self._failed if by_name.keys() >= inputs}
         while self._run_due_merges(by_name, warn):
@@ -110,6 +110,11 @@ class MergeScheduler:
 
 def _count_live(segments: Iterable[LiveSegment]) -> int:
     return sum(live.entry.alive for live in segments)
+
+
+def _descends_from(new: LiveSegment | None, old: LiveSegment) -> bool:
+    """Return False if the segment is gone, or ``old`` has deletions of a change that was interrupted and discarded."""
+    return new is not None and (new.dead is old.dead or bool(np.isin(old.dead, new.dead, assume_unique=True).all()))
 
 
 def _deleted_since(old: LiveSegment, new: LiveSegment) -> ByteRows:

@@ -124,6 +124,23 @@ def test_an_interrupted_wait_leaves_the_merge_running(resume):
     assert sizes(matcher) == [FACTOR]
 
 
+def test_a_merge_that_an_interrupted_replacement_has_started_loses_no_subscription(monkeypatch):
+    def interrupt(*given):
+        advance(*given)
+        raise KeyboardInterrupt
+
+    matcher, advance = Matcher(), merge_scheduler.MergeScheduler.advance
+    all_ids = [f"s{number:03}" for number in range(100)]
+    matcher.add_many(dict.fromkeys(all_ids, "a = 1"))
+    with monkeypatch.context() as patch:
+        patch.setattr(merge_scheduler.MergeScheduler, "advance", interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            matcher.add_many(dict.fromkeys(all_ids[:60], "a = 2"))
+    assert matcher._index.running_merges
+    matcher._index.await_merges()
+    assert (ids(matcher), ids(matcher, 2)) == (all_ids, [])
+
+
 def test_without_threads_merges_run_in_the_calling_thread(monkeypatch):
     def refuse(_):
         raise RuntimeError("can't start new thread")
