@@ -23,6 +23,7 @@ _LASTING_ERRORS = (
     KafkaError.INVALID_SESSION_TIMEOUT,
     KafkaError.GROUP_AUTHORIZATION_FAILED,
     KafkaError.INCONSISTENT_GROUP_PROTOCOL,
+    KafkaError._FATAL,  # a message's error never has the flag `fatal`
 )
 
 
@@ -72,7 +73,7 @@ class Membership:
             while not self._leaving.is_set():
                 message = self._consumer.poll(POLL_SECONDS)
                 error = None if message is None else message.error()
-                if error is not None and (error.fatal() or error.code() in _LASTING_ERRORS):
+                if error is not None and error.code() in _LASTING_ERRORS:
                     self._error = error
                 self._polled()
         except KafkaException as failure:  # otherwise a standby would stay ready without being a candidate
