@@ -24,6 +24,9 @@ _FREE_ITEMS: Final = 100_000
 _MAX_VALUES_WITHOUT_BYTES: Final = 1_000
 """Records that hold nothing can double their values with each level of nesting, and no decoder sees them."""
 
+_VALUES_PER_ITEM: Final = 10
+"""An array item that takes no bytes counts once more for each this many values."""
+
 
 def choose_reader(schema: Any, named: dict[str, Any]) -> Callable[[BytesIO, bool], Any]:
     """Return a function that reads one record of a parsed schema, with or without the names of its unions' branches.
@@ -33,8 +36,9 @@ def choose_reader(schema: Any, named: dict[str, Any]) -> Callable[[BytesIO, bool
     ValueError
         A type that takes no bytes has too many values.
     """
-    if _has_items_without_bytes(schema, named) or _reaches_itself(schema, named, frozenset(), set()):
-        return partial(_read_guarded, schema, {"writer": named, "reader": {}})
+    values = _measure_items_without_bytes(schema, named)
+    if values or _reaches_itself(schema, named, frozenset(), set()):
+        return partial(_read_guarded, schema, {"writer": named, "reader": {}}, values // _VALUES_PER_ITEM)
     return partial(_read_compiled, schema)
 
 
@@ -42,34 +46,38 @@ def _read_compiled(schema: Any, stream: BytesIO, names_branches: bool) -> Any:
     return schemaless_reader(stream, schema, None, return_named_type=names_branches)
 
 
-def _read_guarded(schema: Any, named: dict[str, Any], stream: BytesIO, names_branches: bool) -> Any:
-    return read_data(_CountingDecoder(stream), schema, named, None, {"return_named_type": names_branches})
+def _read_guarded(schema: Any, named: dict[str, Any], surcharge: int, stream: BytesIO, names_branches: bool) -> Any:
+    return read_data(_CountingDecoder(stream, surcharge), schema, named, None, {"return_named_type": names_branches})
 
 
 class _CountingDecoder(BinaryDecoder):
     """Raises `ValueError` for more array items than a record of its size plausibly has."""
 
-    def __init__(self, stream: BytesIO) -> None:
+    def __init__(self, stream: BytesIO, surcharge: int) -> None:
         super().__init__(stream)  # type: ignore[no-untyped-call]
         self._limit = _FREE_ITEMS + _ITEMS_PER_BYTE * len(stream.getvalue())
         self._items = 0
+        self._stream, self._surcharge = stream, surcharge
 
     def iter_array(self) -> Iterator[None]:
         for _ in super().iter_array():  # type: ignore[no-untyped-call]
             self._items += 1
             if self._items > self._limit:
                 raise ValueError(f"its arrays claim more than {self._limit:,} items")
+            start = self._stream.tell()
             yield
+            if self._stream.tell() == start:
+                self._items += self._surcharge
 
 
-def _has_items_without_bytes(schema: Any, named: dict[str, Any]) -> bool:
-    """Return whether a schema has an array of nulls, or of records or a fixed that hold nothing."""
+def _measure_items_without_bytes(schema: Any, named: dict[str, Any]) -> int:
+    """Return the most values in an array item that is null, or a record or a fixed that holds nothing; 0 if none is."""
     counts: dict[str, int] = {}
-    found = False
+    most = 0
 
     def visit(part: Any) -> int:
         """Return the number of values in a type that takes no bytes, and 0 for any other type."""
-        nonlocal found
+        nonlocal most
         if isinstance(part, list):
             for branch in part:
                 visit(branch)
@@ -80,7 +88,7 @@ def _has_items_without_bytes(schema: Any, named: dict[str, Any]) -> bool:
                 counts[part] = visit(named[part])
             return counts.get(part, int(part == "null"))
         if part["type"] == "array":
-            found = visit(part["items"]) > 0 or found
+            most = max(visit(part["items"]), most)
         elif part["type"] == "map":
             visit(part["values"])
         elif "fields" in part:
@@ -89,7 +97,7 @@ def _has_items_without_bytes(schema: Any, named: dict[str, Any]) -> bool:
         return int(part["type"] == "null" or (part["type"] == "fixed" and part["size"] == 0))
 
     visit(schema)
-    return found
+    return most
 
 
 def _check_count(name: str, values: int) -> int:
