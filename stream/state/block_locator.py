@@ -17,6 +17,8 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.stream.state.block_format import DamagedBlock
+
 SCHEMA = "CREATE TABLE IF NOT EXISTS runs (name TEXT, blocks INTEGER, dropped INTEGER, checksum INTEGER);"
 
 PREFIX, SUFFIX = "state-", ".hashes"
@@ -42,6 +44,8 @@ class _Run:
         uint32 and uint16 [entries]: the hashes, ascending, and the index of each one's block in ``numbers``.
     dropped
         How many of the blocks no longer exist.
+    existing
+        The numbers of the others, once the database has been asked for them.
     """
 
     numbers: Int64s
@@ -50,6 +54,7 @@ class _Run:
     dropped: int = 0
     name: str = ""
     checksum: int = 0
+    existing: Int64s | None = None
 
     @classmethod
     def of(cls, numbers: Int64s, keys: npt.NDArray[np.uint64]) -> _Run:
@@ -107,6 +112,19 @@ class BlockLocator:
                 at += 1  # other ids can have the same hash
         return found
 
+    def numbers(self, after: int, last: int) -> list[int]:
+        """Return the numbers of the blocks that must exist, above ``after`` and up to ``last``."""
+        found: list[int] = []
+        for run in self._runs:
+            if run.numbers[-1] > after and run.numbers[0] <= last:
+                existing = self._existing(run)
+                found += existing[slice(*existing.searchsorted([after, last], "right"))].tolist()
+        return found
+
+    def last_number(self) -> int:
+        """Return the highest number of a block that must exist, or 0."""
+        return int(self._existing(self._runs[-1])[-1]) if self._runs else 0
+
     def add(self, blocks: dict[int, list[bytes]]) -> None:
         """Add the ids of new blocks, by ascending number."""
         numbers = list(blocks)
@@ -122,6 +140,9 @@ class BlockLocator:
         firsts = [run.numbers[0] for run in self._runs]
         for place in np.searchsorted(firsts, numbers, "right").tolist():
             self._runs[place - 1].dropped += 1
+        for run in self._runs:
+            if run.existing is not None and len(run.existing) > run.size:
+                run.existing = np.setdiff1d(run.existing, numbers, assume_unique=True)
         self._runs = [self._merge([run]) if run.dropped > run.size else run for run in self._runs if run.size]
         self._merge_runs()
 
@@ -148,7 +169,7 @@ class BlockLocator:
         """Return to the runs of the last commit."""
         self._runs = list(self._saved)
         for run, (_, _, dropped, _) in zip(self._runs, self._saved_rows, strict=False):
-            run.dropped = dropped
+            run.dropped, run.existing = dropped, None
 
     def _rows(self) -> list[tuple[str, int, int, int]]:
         return [(run.name, len(run.numbers), run.dropped, run.listed_checksum) for run in self._runs]
@@ -181,8 +202,13 @@ class BlockLocator:
     def _existing(self, run: _Run) -> Int64s:
         if not run.dropped:
             return run.numbers
-        query = "SELECT number FROM blocks WHERE number BETWEEN ? AND ? ORDER BY number"
-        return np.array([number for (number,) in self._db.execute(query, run.numbers[[0, -1]].tolist())], np.int64)
+        if run.existing is None:
+            query = "SELECT number FROM blocks WHERE number BETWEEN ? AND ? ORDER BY number"
+            found = np.array([row[0] for row in self._db.execute(query, run.numbers[[0, -1]].tolist())], np.int64)
+            if not len(found) == np.isin(run.numbers, found).sum() == run.size:
+                raise DamagedBlock("a block of entries is missing")
+            run.existing = found
+        return run.existing
 
     def _write(self, run: _Run) -> None:
         """Move a new run from memory to a file."""

@@ -23,7 +23,7 @@ SCHEMA = f"""
 
 BLOCKS_AT_ONCE = 256
 
-_SELECT = "SELECT number, data, slots FROM blocks LEFT JOIN removals USING (number)"
+_SELECT = "SELECT data, slots FROM blocks LEFT JOIN removals USING (number) WHERE number = ?"
 
 
 class Slot(NamedTuple):
@@ -51,8 +51,8 @@ class EntryBlocks:
     def locate_all(self) -> None:
         """Fill the locator from the blocks, after the loss of its files."""
         batch: dict[int, list[bytes]] = {}
-        for number, block, _ in self._read(0, self.last_number()):
-            batch[number] = block.ids
+        for number, data in self._db.execute("SELECT number, data FROM blocks ORDER BY number"):
+            batch[number] = Block(data).ids
             if len(batch) == BLOCKS_AT_ONCE:
                 self.locator.add(batch)
                 batch = {}
@@ -65,19 +65,19 @@ class EntryBlocks:
 
     def last_number(self) -> int:
         """Return the highest number of a block, or 0. A later block gets a higher one."""
-        return int(self._db.execute("SELECT max(number) FROM blocks").fetchone()[0] or 0)
+        return self.locator.last_number()
 
     def find(self, ids: Sequence[bytes]) -> Iterator[tuple[bytes, Entry, Slot]]:
         """Yield the entries of those ids that have one."""
         for number, wanted in sorted(self.locator.candidates(ids).items()):
-            for _, block, removed in self._select("number = ?", number):
+            for block, removed in self._read([number]):
                 if places := [place for place in _places(block.ids, wanted) if not removed >> place & 1]:
                     for place, entry in zip(places, block.entries(places), strict=True):
                         yield block.ids[place], entry, Slot(number, place, len(block.ids))
 
     def digests(self, after: int, last: int) -> Iterator[dict[bytes, int]]:
         """Yield the digests by id of each block with a number above ``after`` and up to ``last``."""
-        for _, block, removed in self._read(after, last):
+        for block, removed in self._read(self.locator.numbers(after, last)):
             digests = dict(zip(block.ids, block.digests, strict=True))
             for place in range(removed.bit_length()):
                 if removed >> place & 1:
@@ -108,7 +108,7 @@ class EntryBlocks:
         numbers, self._sparse = sorted(self._sparse), set()
         for start in range(0, len(numbers), BLOCKS_AT_ONCE):
             rest, part = dict[bytes, Entry](), numbers[start : start + BLOCKS_AT_ONCE]
-            for _, block, removed in (found for number in part for found in self._select("number = ?", number)):
+            for block, removed in self._read(part):
                 places = [place for place in range(len(block.ids)) if not removed >> place & 1]
                 rest.update(zip((block.ids[place] for place in places), block.entries(places), strict=True))
             for table in ("blocks", "removals"):
@@ -128,14 +128,13 @@ class EntryBlocks:
         self._sparse.clear()
         self.locator.roll_back()
 
-    def _read(self, after: int, last: int) -> Iterator[tuple[int, Block, int]]:
-        while found := self._select("number > ? AND number <= ? ORDER BY number LIMIT 1", after, last):
-            yield found[0]
-            after = found[0][0]
-
-    def _select(self, condition: str, *numbers: int) -> list[tuple[int, Block, int]]:
-        rows = self._db.execute(f"{_SELECT} WHERE {condition}", numbers)
-        return [(number, Block(data), _decode_mask(number, slots)) for number, data, slots in rows]
+    def _read(self, numbers: Iterable[int]) -> Iterator[tuple[Block, int]]:
+        """Yield the blocks that were not dropped, with their removals. A damaged table can hide one silently."""
+        for number in numbers:
+            if row := self._db.execute(_SELECT, [number]).fetchone():
+                yield Block(row[0]), _decode_mask(number, row[1])
+            elif self.locator.numbers(number - 1, number):
+                raise DamagedBlock("a block of entries is missing")
 
 
 def _encode_mask(number: int, mask: int) -> bytes:

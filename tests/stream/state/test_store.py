@@ -248,6 +248,32 @@ def test_damage_beside_the_blocks_neither_hides_nor_revives_an_entry(damage, tmp
         assert store.get(ids) == ({id_: entries[id_] for id_ in ids[1:]} if store.status.topic else {})
 
 
+@pytest.mark.parametrize("dropped", [0, 1])
+@pytest.mark.parametrize("lost", [3, 8])
+@pytest.mark.parametrize("use", ["get", "recount", "merge"])
+def test_a_block_that_its_table_has_lost_counts_as_damage(use, lost, dropped, tmp_path):
+    entries = dict(keyword_entries(ids := IDS[:32], 0, random.Random(1)))
+    with closing(StateStore(tmp_path)) as store, store.transaction():
+        store.put(entries.items(), 0)
+        store.delete(ids[: 4 * dropped])
+    with closing(sqlite3.connect(tmp_path / FILE)) as db, db:
+        assert db.execute("DELETE FROM blocks WHERE number = ?", [lost]).rowcount == 1
+
+    def merge(store):
+        """Rewrite the run, which must not forget the block."""
+        with store.transaction():
+            store.delete(ids[:8] + ids[12:20])
+        store.get(ids)
+
+    uses = {"get": lambda store: store.get(ids), "recount": StateStore.recount, "merge": merge}
+    with (
+        closing(StateStore(tmp_path)) as store,
+        pytest.raises(TocsinError, match="the file was deleted"),
+        store.transaction(),
+    ):
+        uses[use](store)
+
+
 def test_an_interrupted_upgrade_leaves_the_table_as_the_earlier_release_writes_it(tmp_path, monkeypatch):
     downgrade(tmp_path)
     monkeypatch.setattr(StateStore, "recount", lambda self: self.close() or kill())
