@@ -24,6 +24,7 @@ from tocsin.index.storage.files import DamagedFile
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Subscription
 from tocsin.stream.common import deadline
+from tocsin.stream.common.offsets import covers
 from tocsin.stream.state.index_label import read_label
 
 
@@ -60,13 +61,15 @@ class IndexLookup:
         self._open: tuple[SegmentCache, IndexVersion] | None = None
 
     def latest(self) -> IndexVersion | None:
-        """Return the latest version, or None if the folder has no readable index of this job."""
-        if self._folder is None or read_label(self._folder) != self._state_topic:
+        """Return the latest version, or None if the folder has no readable and complete index of this job."""
+        if self._folder is None or not (label := read_label(self._folder)) or label.state_topic != self._state_topic:
             return None
         layout = IndexDirectory.of(self._folder)
         with deadline.holding(self._lock, "the index"), suppress(TocsinError, OSError):
             while True:
                 manifest = latest(layout)
+                if not covers(manifest.absorbed, label.complete_from):  # the committed offsets may have been lost
+                    return None
                 try:
                     return self._move_to(layout, manifest)
                 except DamagedFile:

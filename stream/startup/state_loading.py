@@ -96,6 +96,7 @@ class StateLoader:
         failpoints.reach("startup.restored")
         maintenance = Maintenance(end, lambda: self.ends.of(self.source.topic), self.state_end, retention_seconds)
         barrier = Barrier(lambda: self.ends.of_all_records(self.source.topic))
+        self._label_index(store)  # also at a takeover, which can begin a rebuild
         reconciler = reconciler or self.reconciler(store, writer)
         reconciler.take_over(writer, changelog)
         state = SubscriptionState(store, changelog, writer, maintenance, barrier, self.log, reconciler)
@@ -106,9 +107,13 @@ class StateLoader:
 
     def reconciler(self, store: StateStore, writer: IndexWriter | None) -> Reconciler:
         """Return the owner of the agreement between this copy of the state and the index."""
-        write_label(self.place.folder, "" if self.topic is None else self.topic.topic)
+        self._label_index(store)
         source = Source(self.source.topic_text, self._reader, self._find_writes)
         return Reconciler(store, source, self.place.address, writer, self.log)
+
+    def _label_index(self, store: StateStore) -> None:
+        position, name = store.status.position, "" if self.topic is None else self.topic.topic
+        write_label(self.place.folder, name, position.offsets if position.rebuilding else None)
 
     def state_end(self) -> int:
         """Fetch the end of the state topic; 0 without one."""

@@ -4,20 +4,34 @@ from __future__ import annotations
 
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from tocsin.stream.common.offsets import Offsets
 
 FILE = "state-topic"
 
 
-def write_label(folder: Path, state_topic: str) -> None:
-    """Name the state topic. Without the file, clients only take longer to look subscriptions up."""
-    if read_label(folder) != state_topic:
+class Label(NamedTuple):
+    """The state topic's name, and the offsets below which a rebuild has left the index incomplete."""
+
+    state_topic: str
+    complete_from: Offsets
+
+
+def write_label(folder: Path, state_topic: str, complete_from: Offsets | None = None) -> None:
+    """Write the label. Without the file, clients only take longer to look subscriptions up."""
+    if read_label(folder) != Label(state_topic, complete_from or {}):
+        offsets = f" {msgspec.json.encode(complete_from).decode()}" if complete_from else ""
         with suppress(OSError):
-            (folder / FILE).write_text(f"{state_topic}\n")
+            (folder / FILE).write_text(f"{state_topic}{offsets}\n")
 
 
-def read_label(folder: Path) -> str | None:
-    """Return the state topic's name, or None if the file is missing, unreadable or incomplete."""
-    with suppress(OSError, ValueError):
-        name, end, _ = (folder / FILE).read_text().partition("\n")
-        return name if end else None
+def read_label(folder: Path) -> Label | None:
+    """Return the label, or None if the file is missing, unreadable or incomplete."""
+    with suppress(OSError, ValueError, msgspec.DecodeError):
+        line, end, _ = (folder / FILE).read_text().partition("\n")
+        name, _, offsets = line.partition(" ")
+        return Label(name, msgspec.json.decode(offsets or "{}", type=dict[int, int])) if end else None
     return None
