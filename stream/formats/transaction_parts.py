@@ -104,7 +104,7 @@ class TransactionParts:
         return bool(self._sizes) and self._sizes[0] < self.size
 
     def rows(self, most_bytes: int = sys.maxsize) -> Iterator[Row]:
-        """Yield the rows of the current part from its beginning."""
+        """Yield the rows of the current part that become records, from its beginning."""
         if self._taken:
             self._rest = islice(_runs(self._batches), self._accepted, None)
         most_bytes, until = min(most_bytes, self._cut), time.monotonic() + self._seconds
@@ -113,8 +113,9 @@ class TransactionParts:
         for run in self._rest:
             self._taken, count = self._taken + 1, count + run.rows.num_rows
             if run.boundary is None:
-                self.size += run.rows.column(2).total_values_length if run.kind in RECORD_KINDS else 0
-                yield from rows_of(run.rows)
+                if run.kind in RECORD_KINDS:  # an import has a row of another kind for each subscription
+                    self.size += run.rows.column(2).total_values_length
+                    yield from rows_of(run.rows)
                 continue
             self.offsets |= run.boundary
             if self.size > (self._sizes[-1] if self._sizes else 0):

@@ -24,7 +24,7 @@ def test_a_part_ends_at_its_bytes_and_a_shortened_one_before_a_large_event():
     batches += [rows.boundary_row({0: 3}), *event(3, 2)]
     joined = pa.Table.from_batches(batches).combine_chunks().to_batches()
     parts = TransactionParts([batches[0].slice(0, 0), *joined], end := {0: 9, 1: 9}, 100, 100)
-    assert (len(list(parts.rows(100))), parts.size, parts.is_divisible) == (7, 530, True)
+    assert (len(list(parts.rows(100))), parts.size, parts.is_divisible) == (6, 530, True)
     parts.shorten(100)
     found = []
     while not parts.done:
