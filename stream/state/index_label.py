@@ -12,6 +12,8 @@ from tocsin.stream.common.offsets import Offsets
 
 FILE = "state-topic"
 
+_offsets_decoder = msgspec.json.Decoder(Offsets)
+
 
 class Label(NamedTuple):
     """The state topic's name, and the offsets below which a rebuild has left the index incomplete."""
@@ -33,5 +35,5 @@ def read_label(folder: Path) -> Label | None:
     with suppress(OSError, ValueError, msgspec.DecodeError):
         line, end, _ = (folder / FILE).read_text().partition("\n")
         name, _, offsets = line.partition(" ")
-        return Label(name, msgspec.json.decode(offsets or "{}", type=dict[int, int])) if end else None
+        return Label(name, _offsets_decoder.decode(offsets or "{}")) if end else None
     return None
