@@ -231,4 +231,4 @@ def _produced(answers: list[pa.RecordBatch]) -> list[Row]:
 
 def _abort_halfway(taken: Iterator[Row]) -> None:
     """Consume one row, like a transaction that is aborted halfway."""
-    next(taken)
+    next(taken, None)  # the last part may have no record
