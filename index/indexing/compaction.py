@@ -45,7 +45,7 @@ def startable_merges(directory: AnyPath | IndexDirectory, running: Sequence[Merg
         return sum(alive.get(name, 0) for name in plan.inputs)
 
     found: list[MergePlan] = []
-    for plan in due_merges(directory, {name for plan in running for name in plan.inputs}):
+    for plan in due_merges(directory, {name for other in running for name in other.inputs}):
         if has_room(size_of(plan), [size_of(other) for other in (*running, *found)]):
             found.append(plan)
     return found
