@@ -11,7 +11,6 @@ from base64 import b64encode
 from collections import Counter
 from contextlib import closing
 
-import confluent_kafka
 import pytest
 
 from tests.support.stream.indexing import Indexing
@@ -44,7 +43,7 @@ def transactions(monkeypatch):
     """Let only transactions of up to `CAPACITY` bytes be acknowledged, and collect the values of those that commit."""
     committed = []
 
-    class Producer(confluent_kafka.Producer):
+    class Producer(producer.Producer):
         def begin_transaction(self):
             self.values = []
             super().begin_transaction()

@@ -4,7 +4,6 @@ import asyncio
 import threading
 from contextlib import closing
 
-import confluent_kafka
 import pytest
 
 from tests.faults.proxy import CHUNK, HOST, Proxy
@@ -39,7 +38,7 @@ class FailingProxy(Proxy):
 
 @pytest.mark.exhaustive  # starts a broker
 def test_the_repeated_records_are_not_taken_for_duplicates_of_the_aborted_ones(tmp_path, monkeypatch):
-    class Producer(confluent_kafka.Producer):
+    class Producer(producer.Producer):
         def abort_transaction(self, seconds):
             threading.Timer(0.5, proxy.repair).start()
             super().abort_transaction(seconds)
