@@ -114,7 +114,6 @@ class Sender:
                     f"check the brokers and try again"
                 )
             self._serve_with(self._producer.flush, 0.05)
-            self.serve(0)
 
     def __enter__(self) -> Self:
         return self

@@ -122,7 +122,7 @@ class BlockLocator:
         return found
 
     def last_number(self) -> int:
-        """Return the highest number of a block that must exist, or 0."""
+        """Return the highest number of a block that must exist, or 0. A later block gets a higher one."""
         return int(self._existing(self._runs[-1])[-1]) if self._runs else 0
 
     def add(self, blocks: dict[int, list[bytes]]) -> None:

@@ -63,10 +63,6 @@ class EntryBlocks:
         for number, slots in self._db.execute("SELECT number, slots FROM removals"):
             _decode_mask(number, slots)
 
-    def last_number(self) -> int:
-        """Return the highest number of a block, or 0. A later block gets a higher one."""
-        return self.locator.last_number()
-
     def find(self, ids: Sequence[bytes]) -> Iterator[tuple[bytes, Entry, Slot]]:
         """Yield the entries of those ids that have one."""
         for number, wanted in sorted(self.locator.candidates(ids).items()):

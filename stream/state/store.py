@@ -303,7 +303,7 @@ class StateStore:
 
     def _last_numbers(self) -> tuple[int, int]:
         with self._explained():
-            return self._rows.last_number(), self._blocks.last_number()
+            return self._rows.last_number(), self._blocks.locator.last_number()
 
     def restore(self, records: Sequence[Message]) -> None:
         """Apply consecutive records of the state topic."""
