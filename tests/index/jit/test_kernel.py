@@ -120,6 +120,18 @@ def test_missing_sources_are_an_error(tmp_path, monkeypatch):
         source_hash.library_hash.__wrapped__()
 
 
+def test_the_library_s_hash_covers_every_module_that_a_kernel_s_hash_can():
+    """Otherwise ``tocsin compile`` does nothing after a change of that module, and the first match compiles."""
+    covered = set(source_hash._library_files())
+    packages = [source_hash._ROOT / name for name in ("index", "schemas")]
+    reached, pending = set(), {file for package in packages for file in package.rglob("[!.]*.py")}
+    while pending:
+        reached |= pending
+        pending = set().union(*map(source_hash._imported_files, pending)) - reached
+    assert source_hash._ROOT / "_distribution.py" in reached
+    assert reached - covered == set()
+
+
 def test_files_that_refer_to_missing_classes_are_ignored(installed: Installation) -> None:
     """The module is renamed after the first call, and the type after the second."""
     assert installed.call("types_of_one", "Pair") == "8 compiled"
