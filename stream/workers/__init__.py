@@ -6,5 +6,5 @@ keep_modules(
     __name__,
     "tocsin.stream.formats",
     *("decoding", "encoding", "entries", "match_task", "notification_rows", "pieces"),
-    *("record_headers", "registry", "rows", "spool", "transaction_parts"),
+    *("record_headers", "reference_decoding", "registry", "rows", "spool", "transaction_parts"),
 )
