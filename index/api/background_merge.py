@@ -2,10 +2,15 @@
 
 A forked child has no such thread, and would inherit the locks that it holds. A fork therefore waits for the running
 merges, and none starts meanwhile. It waits before it stops other calls (`tocsin.index.jit.locks`), so those go on.
+
+An exit interrupts the merges and waits until they have stopped. Python would otherwise end their threads wherever they
+are, and inside some NumPy functions, such as ``unique``, that aborts the process.
 """
 
 from __future__ import annotations
 
+import atexit
+import ctypes
 import os
 import threading
 from collections.abc import Callable, Sequence
@@ -16,6 +21,9 @@ from tocsin.index.contract.engine import Engine
 from tocsin.index.search.reader import LiveSegment
 from tocsin.index.segments.segment import Segment
 from tocsin.schemas.errors import first_line
+
+_INTERRUPT_INTERVAL = 0.2
+"""The seconds after which an exit interrupts a merge again, because a library may have swallowed the exception."""
 
 
 class _MergeThreads:
@@ -49,14 +57,24 @@ class _MergeThreads:
         with self._lock:
             self._forks -= 1
 
+    def interrupt(self) -> None:
+        """Raise `SystemExit` in each running thread as soon as it runs Python code, and wait for its end."""
+        with self._lock:
+            started = list(self._started)
+        for thread in started:
+            while thread.is_alive() and thread.ident is not None:
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(SystemExit))
+                thread.join(_INTERRUPT_INTERVAL)
+
 
 _threads = _MergeThreads()
 # These hooks run in the reverse order of their registration, and the imports above have registered the other one.
 os.register_at_fork(before=_threads.begin_fork, after_in_parent=_threads.end_fork, after_in_child=_threads.reset)
+atexit.register(_threads.interrupt)
 
 
 class BackgroundMerge:
-    """A merge that begins at the first `poll` or `finish`. A program that exits does not wait for it.
+    """A merge that begins at the first `poll` or `finish`. A program that exits interrupts it.
 
     Attributes
     ----------

@@ -187,13 +187,16 @@ def test_a_save_after_many_removals_leaves_them_out(tmp_path):
 
 
 @pytest.mark.exhaustive
-def test_a_program_exits_quietly_during_a_merge():
+@pytest.mark.parametrize("work", ["merge_segments(*given)", "numpy.unique(numpy.arange(20_000))"])
+def test_a_program_exits_quietly_during_a_merge(work):
+    """``unique`` aborts the process if Python ends its thread, which it does to a daemon thread at the exit."""
     script = f"""
+import numpy
 from {__name__} import *
 tail.MAX_SUBSCRIPTIONS = merge_scheduler.SMALL_MERGE = 0
 def merge_forever(*given):
     while True:
-        merge_segments(*given)
+        {work}
 background_merge.merge_segments = merge_forever
 matcher = add_segments()
 assert ids(matcher) == IDS and matcher._index.running_merges
