@@ -18,6 +18,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple, get_args
+from unittest import mock
 
 import msgspec
 import numpy as np
@@ -34,6 +35,7 @@ from tocsin.index.block.simd.nontemporal import stream_copy
 from tocsin.index.columns.gc_pause import no_garbage_collection
 from tocsin.index.contract.engine import Parts
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.jit import addresses
 from tocsin.index.jit.kernel import kernel
 from tocsin.schemas.records import Event, Subscription
 
@@ -161,7 +163,7 @@ def measure_block(built: BuiltSegment, events: Sequence[Event], repetitions: int
         [*timings, *_forced(built.parts, events, size, min(repetitions, FORCED_ROUNDS), seconds)],
         Cost(*alone.over(len(few))),
         Cost(*again.over(len(events))),
-        _phases(matcher.match, prepared, len(events)),
+        _phases(built.parts, prepared, len(events)),
         Cost(*writing.over(len(events))),
         touched(matcher, prepared[0]),
         min(size, len(events)),
@@ -218,13 +220,15 @@ def _blocks(events: Sequence[Event], top: int, size: int) -> list[Callable[[], E
     ]
 
 
-def _phases(match: Callable[[EventBlock], object], blocks: Sequence[EventBlock], events: int) -> dict[str, float]:
+def _phases(parts: Parts, blocks: Sequence[EventBlock], events: int) -> dict[str, float]:
     """Profile one pass. A kernel's time includes the kernels it calls; library calls count towards their caller."""
     profile = cProfile.Profile(time.thread_time)
-    for block in blocks:
-        profile.enable()
-        match(block)
-        profile.disable()
+    # Without the driver kernel, Python makes each step's call, so the profile can tell the steps apart.
+    with mock.patch.object(addresses, "_driver", return_value=None):
+        matcher = BlockEngine().open(parts)
+        matcher.match(blocks[0])
+        for block in blocks:
+            profile.runcall(matcher.match, block)
     spent: defaultdict[str, float] = defaultdict(float)
     for (file, _, _), (_, _, own, _, callers) in pstats.Stats(profile).stats.items():  # type: ignore[attr-defined]
         if (phase := _phase_of(file)) != OTHER:

@@ -211,6 +211,6 @@ def test_the_block_engine_is_measured_with_every_top_and_width() -> None:
     assert found.bytes == pytest.approx(sum(part.nbytes for part in parts.values()) / 2000)
     matches: Matches = EngineContender(BlockEngine(), parts).answers(events, 0)
     assert found.matches == len(matches) / 100
-    assert found.phases["traversal.all_matches"] > 0
+    assert found.phases["traversal.steps"] > 0
     assert any(name.startswith(("collect.", "sorting.")) for name in found.phases)
     assert 0 < found.touched.records < found.touched.bytes
