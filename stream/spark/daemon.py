@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import gc
 import os
+import select
+import signal
 import sys
 import traceback
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tocsin.stream.spark.worker_check import ENGINE as ENGINE
@@ -31,6 +33,8 @@ Worker = Callable[..., int]
 SUBSET = "TOCSIN_KERNEL_SUBSET"
 """The environment variable with which the demo names its kernels. A worker compiles any other at its first call."""
 
+_CHECK_SECONDS = 1.0
+
 
 def main() -> None:
     """Load everything, then serve Spark."""
@@ -38,10 +42,34 @@ def main() -> None:
     if VERSIONS in os.environ:
         with suppress(ImportError):  # the tasks report it
             _require_kernel_folder()
-    with_output_on_stderr(load)
+    with _exiting_with_spark():
+        with_output_on_stderr(load)
     from tocsin.stream.spark.shims import serve_workers  # it imports Arrow, which reads the variables above
 
     serve_workers(silence_broken_pipe)
+
+
+@contextmanager
+def _exiting_with_spark() -> Iterator[None]:
+    """Exit if Spark closes standard input. PySpark's daemon notices that only once it serves, and loading is slow.
+
+    A timer does the checks, because a thread could still be running at the first fork.
+    """
+    closed = select.poll()
+    closed.register(0, select.POLLHUP)
+
+    def check(*_: object) -> None:
+        if any(events & select.POLLHUP for _, events in closed.poll(0)):
+            os._exit(0)
+
+    previous = signal.signal(signal.SIGALRM, check)
+    signal.siginterrupt(signal.SIGALRM, False)
+    signal.setitimer(signal.ITIMER_REAL, _CHECK_SECONDS, _CHECK_SECONDS)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        signal.signal(signal.SIGALRM, previous)
 
 
 def _require_kernel_folder() -> None:

@@ -43,3 +43,8 @@ def test_preloading_starts_no_threads() -> None:
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, timeout=600)
     assert (done.stdout.strip(), done.stderr) == ("1", "")
+
+
+def test_the_daemon_exits_if_spark_goes_away_while_it_loads() -> None:
+    code = "import time, tocsin.stream.spark.daemon as d; d.load = lambda: time.sleep(600); d.main()"
+    assert subprocess.run([sys.executable, "-c", code], input=b"", check=False, timeout=60).returncode == 0
