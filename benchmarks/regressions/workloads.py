@@ -83,7 +83,7 @@ def keywords(generate: Callable[[int, random.Random], tuple[list[str], list[str]
 def formulas(is_shared: bool, inputs: Inputs) -> Workload:
     """A formula over two attributes, whose constant is the same in all filters or different in each."""
     factors = (1.5 if is_shared else 1 + number / 1024 for number in range(inputs.scaled(SUBSCRIPTIONS)))
-    filters = (f"shop = {n % orders.SHOPS} and price * {factor} + budget < 300" for n, factor in enumerate(factors))
+    filters = (f"shop = {n % orders.SHOPS} and price * {factor} + budget < 900" for n, factor in enumerate(factors))
     return Workload(scenarios.match, _number({"filter": text} for text in filters), inputs.order_events())
 
 
