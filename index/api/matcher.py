@@ -256,6 +256,7 @@ class Matcher(SubscriptionSet):
         """Move the alert clock forward to ``time``, by default now, and return the silences that are due by then.
 
         The caller vouches that `notify` has seen all earlier events. The clock also lets unneeded state expire.
+        The silences are sorted by time. Those with equal times are in no particular order.
         """
         clock = conversion.to_microseconds(time)
         with self._current_alerts():

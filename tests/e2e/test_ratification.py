@@ -30,6 +30,9 @@ def test_injected_faults_are_counted_logged_and_reproduced(broker, spark, tmp_pa
         wait_for(lambda: publish().pairs, PATIENCE, "nothing was checked")
         assert ratification_of(job).problems == []
 
+        # The job would delete subscriptions that it has not accepted, when it next compares its index with the state.
+        client.subscribe({id_: {"filter": stored} for id_, stored, _ in FAULTS.values()})
+        client.await_committed(job.subscriptions_group, job.topics.subscriptions)
         for id_, stored, compiled in FAULTS.values():
             publish_miscompiled(tmp_path / "index", Subscription(id_, parse_filter(stored)), compiled, shards)
 

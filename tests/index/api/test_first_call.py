@@ -135,7 +135,8 @@ def alert_history(matcher, seed, rounds):
         events = [*(random_event(rng) for _ in range(40)), "not an event", random_event(rng)]
         times = [start + timedelta(seconds=15 * n) for n in range(len(events))]
         results.append(matcher.notify(events, times, top=1, on_error=lambda *error: results.append(error)))
-        results.extend([matcher.advance(start + timedelta(minutes=12)), matcher.firing()])
+        silences = matcher.advance(start + timedelta(minutes=12))
+        results += [[one.time for one in silences], sorted(map(repr, silences)), matcher.firing()]
         matcher.remove("plain"), matcher.remove("best")
     return list(map(repr, results))
 

@@ -16,6 +16,8 @@ from tocsin.index.segments.manifest import latest
 @pytest.mark.usefixtures("either_tail")
 def test_a_paused_subscription_is_listed_but_matches_nothing(engine, tmp_path):
     text, event = ("t has all 'x'", {"t": "x"}) if "keyword" in engine else ("x in (1)", {"x": 1})
+    if engine.startswith("scored-") or engine in ("ir-tree", "sopt-r"):  # these take only ranges
+        text = "x between 0 and 2"
     matcher = Matcher(engine)
     for ids in ("bd", "ac"):
         matcher.add_many({id_: {"filter": text, "paused": id_ in "ad"} for id_ in ids})
