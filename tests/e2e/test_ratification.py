@@ -41,7 +41,8 @@ def test_injected_faults_are_counted_logged_and_reproduced(broker, spark, tmp_pa
             found = {text: line for line in lines for text in FAULTS if text in line}
             return len(found) == len(FAULTS) and found
 
-        wait_for(logged, PATIENCE, "the faults were not found")
+        # The workers' own CPU time pays for the checks, so on a busy machine there is one in half a minute.
+        wait_for(logged, 4 * PATIENCE, "the faults were not found")
         for text, line in logged().items():
             result = run_logged(line, "--json")
             (difference,) = json.loads(result.stdout)["differences"]
