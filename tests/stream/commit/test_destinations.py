@@ -31,6 +31,7 @@ from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.queries.task_commits import TaskCommits
 
 NOW = time.time_ns() // 1_000_000
+DAY = 86_400_000  # the tests may run hours after they were collected
 
 
 class Router:
@@ -120,9 +121,9 @@ MODES = ["job.commit=driver", pytest.param("job.commit=tasks", marks=pytest.mark
 @pytest.mark.parametrize("mode", MODES)
 def test_each_destination_gets_what_it_accepts_and_a_replay_reaches_only_the_one_that_failed(broker, mode):
     router, noise = Router(broker.bootstrap_servers, mode), random.Random(0).randbytes
-    recent, small = {"message.timestamp.before.max.ms": "3600000"}, {"max.message.bytes": "2000"}
+    recent, small = {"message.timestamp.before.max.ms": str(DAY)}, {"max.message.bytes": "2000"}
     router.create(all={}, recent=recent, small=small, compacted={"cleanup.policy": "compact"})
-    old, large = Record(b"old", b"1", (), NOW - 7_200_000), Record(b"large", noise(3000), (), NOW + 1000)
+    old, large = Record(b"old", b"1", (), NOW - 2 * DAY), Record(b"large", noise(3000), (), NOW + 1000)
     sent = [old, *draw_records(60, millis=NOW), *(Record(b"k", noise(700), (), NOW + 100 + n) for n in range(9)), large]
     keyed = [one for one in sent if one.key is not None]
     with router.start():
