@@ -14,6 +14,7 @@ from numba import types
 from numba.extending import intrinsic
 
 from tocsin.index.jit.instructions import address
+from tocsin.index.jit.interpreter import with_python_form
 from tocsin.index.jit.kernel import inlined
 
 CHUNK = 32
@@ -36,7 +37,7 @@ def word_of(text: bytes) -> np.uint64:
 def load_word(data, at):  # type: ignore[no-untyped-def]
     """Return eight bytes as a little-endian uint64."""
     _ = data[at], data[at + 7]
-    return _load(data, at)  # type: ignore[call-arg]
+    return _load(data, at)
 
 
 @inlined
@@ -123,11 +124,14 @@ def multiply_high(_typing, a, b):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def _load(_typing, data, at):  # type: ignore[no-untyped-def]
+def _load_unaligned(_typing, data, at):  # type: ignore[no-untyped-def]
     def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
         return builder.load(address(context, builder, data, arguments[0], [arguments[1]], _WORD), align=1)
 
     return types.uint64(data, types.int64), generate
+
+
+_load = with_python_form(_load_unaligned, lambda data, at: word_of(data[at : at + 8].tobytes()))
 
 
 @intrinsic

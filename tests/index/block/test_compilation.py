@@ -17,10 +17,10 @@ CONTRACT = (
 )
 
 
-def contract_run(environment: dict[str, str], chosen: str, examples: int, others: str = "at_the_limit") -> None:
-    """Run the ``chosen`` contract tests and some ``others`` in a new process, because Numba reads its options once."""
+def contract_run(environment: dict[str, str], chosen: str, examples: int) -> None:
+    """Run contract tests, and those of small chunks and of pauses, in a new process: Numba reads its options once."""
     # Two of the four long-group populations cover both leaf types, with and without weighted events.
-    chosen = f"(block-shuffled and not (lists-True or ranges-False) and ({chosen})) or {others}"
+    chosen = f"(block-shuffled and not (lists-True or ranges-False) and ({chosen})) or at_the_limit or kind_of_pause"
     files = (*CONTRACT, "tests/index/block/collect/test_few.py", "tests/index/api/test_one_call.py")
     command = [sys.executable, "-m", "pytest", "-x", "-p", "no:cacheprovider", "-W", "ignore", *files, "-k", chosen]
     environment = os.environ | environment | {"TOCSIN_TEST_EXAMPLES": str(examples)}
@@ -39,4 +39,4 @@ def test_the_contract_holds_without_compilation() -> None:
 )
 def test_no_kernel_reads_or_writes_outside_its_arrays(chosen, examples) -> None:
     """Low optimization and omitting the widest masks save compilation time; all widths share the same source."""
-    contract_run({"NUMBA_BOUNDSCHECK": "1", "NUMBA_OPT": "1"}, chosen, examples, "at_the_limit or kind_of_pause")
+    contract_run({"NUMBA_BOUNDSCHECK": "1", "NUMBA_OPT": "1"}, chosen, examples)
