@@ -136,7 +136,7 @@ def alert_history(matcher, seed, rounds):
         times = [start + timedelta(seconds=15 * n) for n in range(len(events))]
         results.append(matcher.notify(events, times, top=1, on_error=lambda *error: results.append(error)))
         silences = matcher.advance(start + timedelta(minutes=12))
-        results += [[one.time for one in silences], sorted(map(repr, silences)), matcher.firing()]
+        results.extend([[one.time for one in silences], sorted(map(repr, silences)), matcher.firing()])
         matcher.remove("plain"), matcher.remove("best")
     return list(map(repr, results))
 
