@@ -14,7 +14,9 @@ import ctypes
 import os
 import threading
 from collections.abc import Callable, Sequence
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
+
+from numba.core.compiler_lock import global_compiler_lock
 
 from tocsin.index.api.memory_segments import merge_segments
 from tocsin.index.contract.engine import Engine
@@ -25,6 +27,8 @@ from tocsin.schemas.errors import first_line
 _INTERRUPT_INTERVAL = 0.2
 """The seconds after which an exit interrupts a merge again, because a library may have swallowed the exception."""
 
+_raise_in_thread = ctypes.pythonapi.PyThreadState_SetAsyncExc
+
 
 class _MergeThreads:
     """The merging threads of all matchers."""
@@ -34,15 +38,17 @@ class _MergeThreads:
 
     def reset(self) -> None:
         self._lock = threading.Lock()
-        self._started: WeakSet[threading.Thread] = WeakSet()
+        self._started: WeakKeyDictionary[threading.Thread, int] = WeakKeyDictionary()  # the id of each one's process
         self._forks = 0
+        self._is_exiting = False
 
     def try_start(self, target: Callable[[], None]) -> threading.Thread | None:
-        """Start a thread, unless a fork is waiting. Waiting for the fork could deadlock: it waits for the caller."""
+        """Start a thread, except during a fork or the exit. Waiting for a fork could deadlock: it waits for us."""
         with self._lock:
-            if self._forks:
+            if self._forks or self._is_exiting:
                 return None
-            self._started.add(thread := threading.Thread(target=target, name="tocsin-merge", daemon=True))
+            thread = threading.Thread(target=target, name="tocsin-merge", daemon=True)
+            self._started[thread] = os.getpid()
             thread.start()
             return thread
 
@@ -60,10 +66,13 @@ class _MergeThreads:
     def interrupt(self) -> None:
         """Raise `SystemExit` in each running thread as soon as it runs Python code, and wait for its end."""
         with self._lock:
-            started = list(self._started)
+            self._is_exiting = True
+            # After a fork that bypassed Python's hooks, the parent's threads seem to be alive for ever.
+            started = [thread for thread, process in self._started.items() if process == os.getpid()]
         for thread in started:
             while thread.is_alive() and thread.ident is not None:
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(SystemExit))
+                with global_compiler_lock:  # an exception while a kernel loads could leave LLVM's lock held
+                    _raise_in_thread(ctypes.c_ulong(thread.ident), ctypes.py_object(SystemExit))
                 thread.join(_INTERRUPT_INTERVAL)
 
 

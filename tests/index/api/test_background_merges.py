@@ -203,3 +203,18 @@ assert ids(matcher) == IDS and matcher._index.running_merges
 """
     done = subprocess.run([sys.executable, "-Wdefault", "-c", script], capture_output=True, text=True, timeout=300)
     assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.exhaustive
+def test_a_child_that_was_forked_without_python_s_hooks_exits_during_its_parent_s_merge():
+    script = """
+import ctypes, os, sys, time
+from tocsin.index.api import background_merge
+def merge_forever():
+    while True:
+        time.sleep(0.01)
+background_merge._threads.try_start(merge_forever)
+if child := ctypes.PyDLL(None).fork():
+    sys.exit(os.waitpid(child, 0)[1])
+"""
+    assert subprocess.run([sys.executable, "-c", script], timeout=120).returncode == 0
