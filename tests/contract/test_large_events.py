@@ -103,10 +103,11 @@ def test_memory_does_not_grow_with_the_predicates_times_the_values(monkeypatch, 
     matcher.match({"a": [{"a": 1}, 1, "1"]})  # allocates the buffers of a fixed size
     monkeypatch.setattr(nested, "NESTED_MEMORY", 4 << 20)
     monkeypatch.setattr(large_event, "MAX_COPIED_BYTES", 1 << 18)
+    megabytes = 50 if text.startswith("a % 2 = 1") else 45  # the plain functions peak at 47
     tracemalloc.start()
     try:
         assert matcher.match(event)
-        assert tracemalloc.get_traced_memory()[1] < 55 << 20
+        assert tracemalloc.get_traced_memory()[1] < megabytes << 20
     finally:
         tracemalloc.stop()
 
