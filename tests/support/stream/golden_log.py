@@ -49,6 +49,9 @@ POLICIES = FIRST_POLICIES | {
     "changed": {"per": ["k"], "changed": "v"},
     "by": {"per": ["k"], "changed": "v", "by": "+2"},
     "expect": {"per": ["k"], "silence": "30m", "expect": [{"k": "a"}, {"k": "z"}], "resolved": True},
+    "kept-count": {"per": ["k"], "count": 2, "within": "1h", "keep_window": True},
+    "sum": {"per": ["k"], "sum": "v", "over": 3, "within": "1h"},
+    "kept-sum": {"per": ["k"], "sum": "v", "over": 2, "within": "1h", "keep_window": True},
 }
 
 # Each event is a key, a minute and the value of v.
@@ -109,7 +112,8 @@ def _change_position(key, value, change):
 def _describe(alert):
     details, event = alert["alert"], alert["event"]
     fields = alert["subscription"], details["status"], details["key"], alert["score"], alert["labels"]
-    return " ".join(map(str, (*fields, event["partition"], event["offset"], event["time"])))
+    total = [details["total"]] if "total" in details else []
+    return " ".join(map(str, (*fields, event["partition"], event["offset"], event["time"], *total)))
 
 
 def _match(job, events):
