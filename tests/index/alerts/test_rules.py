@@ -18,7 +18,7 @@ from tests.support.alert_workload import (
     vary_policy,
 )
 from tests.support.index.alert_pair import Both, at, check_timeline, find_timelines
-from tests.support.index.golden import DATA, SAVED_PREFIX, START
+from tests.support.index.golden import DATA, SAVED_PREFIX, START, SUMS_PREFIX
 from tocsin import Alert, Incident, Match, Matcher, TocsinError, ValidationError
 from tocsin.index.alerts.steady_runs import MIN_MEMBERS
 from tocsin.index.engines import engine_named
@@ -332,6 +332,12 @@ def test_a_following_matcher_alerts_for_a_subscription_that_an_older_save_restor
     backup.save(tmp_path)
     follower.refresh()
     assert [alert.id for alert in follower.notify([{"x": 3}])[0]] == ["s3"]
+
+
+@pytest.mark.parametrize("directory", sorted(DATA.glob(f"{SUMS_PREFIX}*")), ids=lambda path: path.name)
+def test_the_saved_windows_of_every_format_keep_their_amounts(directory):
+    (alerts,) = Matcher.open(directory).notify([{"k": "a", "v": 2}], [START + timedelta(minutes=1)])
+    assert {alert.id: alert.total for alert in alerts} == {"sum": 5.3, "kept-sum": 5.3, "kept-count": None}
 
 
 @pytest.mark.parametrize("directory", sorted(DATA.glob(f"{SAVED_PREFIX}*")), ids=lambda path: path.name)

@@ -194,6 +194,22 @@ def save_alerts(root: Path) -> None:
     matcher.save(root)
 
 
+SUMS_PREFIX = "saved-sums-"
+SUM_POLICIES = {
+    "sum": {"per": ["k"], "sum": "v", "over": 5, "within": "1h"},
+    "kept-sum": {"per": ["k"], "sum": "v", "over": 3, "within": "1h", "keep_window": True},
+    "kept-count": {"per": ["k"], "count": 2, "within": "1h", "keep_window": True},
+}
+
+
+def save_sums(root: Path) -> None:
+    """Save a matcher with amounts in the windows of the policies that exist since format 9."""
+    matcher = Matcher()
+    matcher.add_many({id_: {"filter": "v > 0", "alert": policy} for id_, policy in SUM_POLICIES.items()})
+    matcher.notify([{"k": "a", "v": 1.1}, {"k": "a", "v": 2.2}], [START] * 2)
+    matcher.save(root)
+
+
 SIDE_PREFIX = "saved-side-indexes-"
 SIDE_FILTERS = {
     "element": "any a where (x = 1 and any b where (@ > 1))",
@@ -217,7 +233,7 @@ def main() -> int:
         return 1
     shutil.rmtree(root, ignore_errors=True)
     write(root)
-    for prefix, save in ((SAVED_PREFIX, save_alerts), (SIDE_PREFIX, save_side_indexes)):
+    for prefix, save in ((SAVED_PREFIX, save_alerts), (SUMS_PREFIX, save_sums), (SIDE_PREFIX, save_side_indexes)):
         shutil.rmtree(DATA / f"{prefix}{FORMAT}", ignore_errors=True)
         save(DATA / f"{prefix}{FORMAT}")
     print(f"wrote {root}, {sum(path.stat().st_size for path in root.rglob('*') if path.is_file()):,} bytes")
