@@ -28,7 +28,8 @@ def test_each_expression_has_the_value_in_the_comment_below_it(page, tmp_path, m
 
 
 def test_the_reference_has_every_public_name_and_each_method_has_a_docstring():
-    listed = re.findall(r"^\.\. auto\w+:: tocsin\.(\w+)", (ROOT / "docs" / "api.rst").read_text(), re.MULTILINE)
+    reference = (ROOT / "docs" / "api.rst").read_text()
+    listed = re.findall(r"^\.\. auto\w+:: tocsin\.(\w+)(?:\(\))?$", reference, re.MULTILINE)
     assert set(tocsin.__all__) - set(listed) == set()
     methods = [one for kind in (tocsin.Matcher, tocsin.Client) for one in inspect.getmembers(kind, inspect.isroutine)]
     assert [name for name, method in methods if not name.startswith("_") and not method.__doc__] == []
