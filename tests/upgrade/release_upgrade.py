@@ -17,7 +17,7 @@ from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tests.support.waiting import wait_for
 from tocsin.stream.commit import failpoints
 
-RELEASES = ["e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "fa1bb67a"]
+RELEASES = ["e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818"]
 WITHOUT_STATE_TOPIC = {"e1fd72c"}
 WITH_ALERTS = RELEASES[2:]
 LATE_EVENTS_END_RUNS = {"c7a8527"}
