@@ -29,7 +29,7 @@ class StopRequest:
     Parameters
     ----------
     say
-        Logs that the deadline has passed.
+        Logs the first signal, and that the deadline has passed.
     tell
         Reports the error that caused the stop, if the deadline passes before the job can report it.
     """
@@ -57,9 +57,13 @@ class StopRequest:
         threading.Thread(target=self._listen, args=(read,), name="signals", daemon=True).start()
 
     def _listen(self, pipe: int) -> None:
+        is_first = True
         while received := os.read(pipe, 1):
             if received[0] in SIGNALS:
                 self.begin()
+                if is_first:  # logged here, because a signal handler can interrupt a thread that is logging
+                    self._log(f"stopping on {signal.Signals(received[0]).name}, which takes up to {STOP_SECONDS:g} s")
+                is_first = False
 
     def begin(self, error: object = None) -> None:
         """Request a stop, optionally because of an error. Only the first call has an effect."""

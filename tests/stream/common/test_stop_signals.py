@@ -1,5 +1,6 @@
 """A signal handler runs in the waiting thread, between any two of its instructions."""
 
+import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -45,3 +46,13 @@ def test_a_stop_wakes_all_waiting_threads(monkeypatch):
         stop.begin()
         stop.done()
         assert [wait.result(60) for wait in waits] == [True] * 3
+
+
+def test_ctrl_c_is_logged():
+    program = (
+        "import queue, signal; from tocsin.stream.common.stop import StopRequest\n"
+        "lines = queue.Queue(); StopRequest(lines.put).install_signal_handlers()\n"
+        "signal.raise_signal(signal.SIGINT); print(lines.get(timeout=60))"
+    )
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert done.stdout == "stopping on SIGINT, which takes up to 10 s\n"
