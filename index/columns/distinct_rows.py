@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import numpy.typing as npt
@@ -22,8 +22,7 @@ def sort_order(rows: ByteRows) -> Int64s:
         return np.array(sorted(range(len(rows)), key=rows.to_list().__getitem__), np.int64)
     import pyarrow.compute as pc
 
-    order: Int64s = pc.array_sort_indices(_to_arrow(rows)).to_numpy().astype(np.int64)
-    return order
+    return _to_numpy(pc.array_sort_indices(_to_arrow(rows)), np.int64).copy()
 
 
 def sorted_distinct(rows: ByteRows) -> tuple[ByteRows, npt.NDArray[np.int32]]:
@@ -39,7 +38,12 @@ def sorted_distinct(rows: ByteRows) -> tuple[ByteRows, npt.NDArray[np.int32]]:
     order = sort_order(table.part(0, len(table)))
     rank = np.empty(len(order), np.int32)
     rank[order] = np.arange(len(order), dtype=np.int32)
-    return table.take(order), rank[encoded.indices.to_numpy()]
+    return table.take(order), rank[_to_numpy(encoded.indices, np.int32)]
+
+
+def _to_numpy(indices: pa.Array, kind: type[np.int32 | np.int64]) -> npt.NDArray[Any]:
+    """Return a view of new indices without nulls. Arrow's own ``to_numpy`` imports pandas."""
+    return np.frombuffer(indices.buffers()[1], kind, len(indices))
 
 
 def _to_arrow(rows: ByteRows) -> pa.Array:
