@@ -25,10 +25,12 @@ from tocsin.index.alerts.ordering import find_strays, keep_key_order
 from tocsin.index.alerts.state import AlertState
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.search import EventSearch, RankingOptions, match_block
+from tocsin.index.api.warm_up import plain_steps
 from tocsin.index.block.chunks.spans import DEFAULT_WIDTHS
 from tocsin.index.block.engine import WORDS_VARIABLE, BlockEngine
 from tocsin.index.block.matcher import BlockMatcher
 from tocsin.index.block.side_indexes.comparisons import contains_any
+from tocsin.index.block.translation.string_tests import MAX_PENDING
 from tocsin.index.block.traversal.heaps import MAX_HEAP_SIZE
 from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Parts
@@ -38,6 +40,7 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.index.indexing.writer import IndexWriter
 from tocsin.index.keywords.engine import KEYWORD_ENGINES
 from tocsin.index.loading.loader import MIN_ROWS
+from tocsin.index.search.merged_matches import merged_order
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.search.selection import Rules, sort_keys
 from tocsin.index.segments.segment import SegmentInfo, write_segment
@@ -117,9 +120,14 @@ Its steps are the engine's own, so it has the kernels for any block size and any
 
 def warm_up(engine: str = "block") -> None:
     """Load or compile all kernels of an engine, named as in ``job.engine``, in this process."""
-    for step in steps(engine):
+    for step in (*first_steps(engine), *steps(engine)):
         step()
     _unshared_parts.cache_clear()
+
+
+def first_steps(engine: str) -> list[Callable[[], None]]:
+    """Return the steps that are compiled before the others, because a matcher uses their kernels at once."""
+    return plain_steps() if engine == "block" else []
 
 
 def steps(engine: str) -> list[Callable[[], None]]:
@@ -129,9 +137,9 @@ def steps(engine: str) -> list[Callable[[], None]]:
     """
     if engine == DEMO:
         return [partial(_at_width, DEMO_WORDS, step) for step in _job_steps("block", [DEMO_WORDS])]
-    # The demo's job reads no Avro, and has no long fields.
+    # The demo's job reads no Avro, and has no long fields or arrays.
     unused_by_demo: list[Callable[[], None]] = [partial(_with_index, _match_avro, engine)]
-    unused_by_demo += [_compare_long_fields] if engine == "block" else []
+    unused_by_demo += [_compare_long_fields, _test_many_strings] if engine == "block" else []
     return _job_steps(engine, DEFAULT_WIDTHS) + unused_by_demo
 
 
@@ -149,7 +157,7 @@ def _job_steps(engine: str, widths: Sequence[int]) -> list[Callable[[], None]]:
 
 def code_bytes(engine: str) -> int:
     """Return the rough size of an engine's cached kernels, against which progress is measured."""
-    return {"block": 13_000_000, DEMO: 8_500_000}.get(engine, 2_500_000)
+    return {"block": 3_700_000, DEMO: 2_500_000}.get(engine, 700_000)
 
 
 def _at_width(words: int, step: Callable[[], None]) -> None:
@@ -188,6 +196,7 @@ def _search_rows() -> None:
     for column in (wide, wide.small()):
         column.take(column.find(column)).hashes()
         column.ascending()
+    merged_order(np.array([[0, 1], [1, 2]]), np.zeros(2, np.int64), wide, np.zeros(1, np.int32))
 
 
 def _load_in_columns(index: str) -> None:
@@ -206,6 +215,12 @@ def _decode_one() -> None:
 
 def _compare_long_fields() -> None:
     contains_any(bytes(10_000), [b"%d" % number for number in range(1000)])
+
+
+def _test_many_strings() -> None:
+    """One event has so many strings for RE2 that its translation pauses, and Python continues the string tests."""
+    segment = BlockEngine().open(BlockEngine().build([Subscription("s", parse_filter("t matches 'abc[0-9]*[xy]'"))]))
+    segment.match(_block([{"t": tuple(f"abc{number}" for number in range(MAX_PENDING + 1))}], 0))
 
 
 def _apply_policies() -> None:

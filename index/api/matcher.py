@@ -304,15 +304,31 @@ class Matcher(SubscriptionSet):
         return msgspec.structs.replace(summary, rank=place.rank, displaced_by=place.displaced_by)
 
     def _match_while_compiling(self, texts: list[bytes], time: int, options: RankingOptions) -> Outcome | None:
-        """Return the oracle's answer, or None once the kernels can be called."""
-        if self._index.poll_kernels():
+        """Return the answer of the kernels that are ready, or else the oracle's. Return None once all are ready."""
+        while not self._index.poll_kernels():
+            times = np.full(len(texts), time)
+            if (outcome := self._match_early(texts, times, options)) is not None:
+                return outcome
+            with delay_fork(), self._lock:
+                self._check_analyser()
+                outcome = match_with_oracle(self._index, texts, times.tolist(), options, self._limits)
+            if outcome is not None:
+                return outcome
+            # Without the lock, so that small calls and forks go ahead.
+            await_kernels(self._index.engine.name, self._can_match_early)
+        return None
+
+    def _can_match_early(self) -> bool:
+        """A missing kernel interrupts the call. The index survives that, but an alert state could lose a change."""
+        return not len(self._alerts.state) and self._index.early_kernels.are_worth_trying()
+
+    def _match_early(self, texts: list[bytes], times: Int64s, options: RankingOptions) -> Outcome | None:
+        if not self._can_match_early():
             return None
-        with delay_fork(), self._lock:
-            self._check_analyser()
-            outcome = match_with_oracle(self._index, texts, [time] * len(texts), options, self._limits)
-        if outcome is None:
-            await_kernels(self._index.engine.name)  # without the lock, so that small calls and forks go ahead
-        return outcome
+        with delay_fork():
+            return self._index.early_kernels.attempt(
+                lambda: match_texts(self._current(texts), texts, times, options, stops=False)
+            )
 
     def _notify(
         self, texts: list[bytes], times: Int64s, options: RankingOptions, stops: bool

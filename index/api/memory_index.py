@@ -18,6 +18,7 @@ from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine, SelectiveEngine
 from tocsin.index.indexing.merge_policy import MERGED_LIMIT
 from tocsin.index.jit.compilation import await_kernels, poll_kernels
+from tocsin.index.jit.first_stage import EarlyKernels
 from tocsin.index.loading.tables import join_tables
 from tocsin.index.search.deferred import DeferredMatcher
 from tocsin.index.search.reader import LiveSegment, Snapshot
@@ -55,6 +56,8 @@ class MemoryIndex:
         The rejections and the warnings of builds, for the caller to remove and report.
     settled
         The snapshot, while `snapshot` would do nothing but return it; otherwise None. Any thread may read it.
+    early_kernels
+        For a `snapshot` and its search before `poll_kernels` holds.
     """
 
     def __init__(self, engine: Engine, snapshot: Snapshot | None = None) -> None:
@@ -72,6 +75,7 @@ class MemoryIndex:
         self.failures = deque[Rejection | str]()
         self.settled: Snapshot | None = None
         self._has_kernels, self._is_deferred = False, True
+        self.early_kernels = EarlyKernels(engine.name)
 
     def poll_kernels(self) -> bool:
         """Return whether `snapshot` can do without waiting for the compiler. Only a snapshot needs kernels."""

@@ -18,20 +18,16 @@ from pathlib import Path
 import llvmlite
 import msgspec
 import numba
-from numba.core.registry import cpu_target
 
-from tocsin.index.jit.cache import target_key
 from tocsin.index.jit.folders import cache_folders, write_cached
 from tocsin.index.jit.marker import is_marked, mark
-from tocsin.index.jit.portable import PORTABLE_VARIABLE, select_target
 from tocsin.index.jit.source_hash import library_hash
+from tocsin.index.jit.target import PORTABLE_VARIABLE, processor, target_key
 from tocsin.schemas.errors import TocsinError
 
 _MANIFEST = "manifest.json"
 _KERNEL_FILE = re.compile(r"\w[\w.]*/\w[\w.-]*\.(?:nbc|summary)")
 """Machine code, and the summaries of `tocsin.index.jit.source_hash`, without which every module is parsed first."""
-
-_PORTABLE_PROCESSOR = "x86-64-v3"
 
 
 class _Manifest(msgspec.Struct, frozen=True):
@@ -46,11 +42,6 @@ class _Manifest(msgspec.Struct, frozen=True):
 
 
 _manifest_decoder = msgspec.json.Decoder(_Manifest)
-
-
-def is_portable() -> bool:
-    """Return whether this process uses the portable kernels."""
-    return _describe_process(()).processor == _PORTABLE_PROCESSOR
 
 
 def export_kernels(engines: Sequence[str], file: Path) -> None:
@@ -105,15 +96,13 @@ def import_kernels(file: Path) -> tuple[str, ...]:
 
 
 def _describe_process(engines: Sequence[str]) -> _Manifest:
-    select_target()
-    context = cpu_target.target_context
     return _Manifest(
         engines=tuple(engines),
         python=f"{sys.implementation.cache_tag} on {platform.system()}",
         numba=f"Numba {numba.__version__} with llvmlite {llvmlite.__version__}",
         source=library_hash(),
-        processor=context.codegen().magic_tuple()[1],
-        target=target_key(context),
+        processor=processor().name,
+        target=target_key(),
     )
 
 

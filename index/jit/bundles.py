@@ -27,6 +27,8 @@ from numba.extending import (
     unbox,
 )
 
+from tocsin.index.jit.target import kernel_target
+
 Kind = TypeVar("Kind", bound=type)
 
 
@@ -41,6 +43,9 @@ class Bundle(types.Type):
     def key(self) -> Any:
         """The value by which Numba compares and hashes this type."""
         return self.tuple_type
+
+    def __hash__(self) -> int:
+        return hash(self.name)  # hashing the key would visit every field
 
     @property
     def mangling_args(self) -> tuple[str, tuple[()]]:
@@ -146,13 +151,61 @@ def _store_member(kind: Any, value: Any, pointer: Any, failed: Any, call: Any) -
     )
     with builder.if_else(is_array) as (prepared, unprepared):
         with prepared:
-            size = cgutils.intp_t(call.context.get_abi_sizeof(call.context.get_value_type(kind)))
-            cgutils.raw_memcpy(builder, pointer, image.data, size, 1)
+            cgutils.raw_memcpy(builder, pointer, image.data, cgutils.intp_t(_measure(kind)[0]), 1)
         with unprepared:
-            for i, field in enumerate(kind):
-                _store_member(
-                    field, python.tuple_getitem(value, i), cgutils.gep_inbounds(builder, pointer, 0, i), failed, call
-                )
+            _store_fields(kind, value, pointer, failed, call)
+
+
+def _store_fields(kind: Any, value: Any, pointer: Any, failed: Any, call: Any) -> None:
+    """Unbox the fields of a named tuple. Its arrays share one loop, because code for each compiles slowly."""
+    builder, python = call.builder, call.pyapi
+    arrays: list[int] = []  # each one's position in the tuple, and its offset in the struct
+    offset = 0
+    for i, field in enumerate(kind):
+        size, alignment = _measure(field)
+        offset += -offset % alignment
+        if type(field) is types.Array:
+            arrays += i, offset
+        else:
+            slot = cgutils.gep_inbounds(builder, pointer, 0, i)
+            _store_member(field, python.tuple_getitem(value, i), slot, failed, call)
+        offset += size
+    if arrays:
+        numbers = cgutils.create_constant_array(cgutils.intp_t, arrays)
+        table = cgutils.global_constant(builder, builder.module.get_unique_name("arrays"), numbers)
+        struct, count = builder.bitcast(pointer, python.voidptr), cgutils.intp_t(len(arrays) // 2)
+        has_failed = builder.call(_array_unboxer(call), [value, struct, cgutils.gep(builder, table, 0, 0), count])
+        builder.store(builder.or_(builder.load(failed), has_failed), failed)
+
+
+@cache
+def _measure(kind: Any) -> tuple[int, int]:
+    """Return the size and the alignment of a type's native value, in bytes."""
+    context = kernel_target.target_context
+    native = context.get_value_type(kind)
+    return context.get_abi_sizeof(native), context.get_abi_alignment(native)
+
+
+def _array_unboxer(call: Any) -> Any:
+    """Return a function of a tuple, a struct, a table of arrays and its length, which returns whether it has failed."""
+    module, word, pyobject = call.builder.module, cgutils.intp_t, call.pyapi.pyobj
+    kind = ir.FunctionType(cgutils.bool_t, [pyobject, call.pyapi.voidptr, word.as_pointer(), word])
+    function = cgutils.get_or_insert_function(module, kind, "unbox_arrays")
+    if not function.is_declaration:
+        return function
+    function.linkage = "internal"
+    function.attributes.add("noinline")
+    builder, (value, struct, table, count) = ir.IRBuilder(function.append_basic_block()), function.args
+    get_item = cgutils.get_or_insert_function(module, ir.FunctionType(pyobject, [pyobject, word]), "PyTuple_GetItem")
+    with cgutils.for_range(builder, count) as loop:
+        row = builder.gep(table, [builder.add(loop.index, loop.index)])
+        array = builder.call(get_item, [value, builder.load(row)])
+        slot = builder.gep(struct, [builder.load(cgutils.gep(builder, row, 1))])
+        code = call.context.get_python_api(builder).numba_array_adaptor(array, slot)
+        with builder.if_then(cgutils.is_not_null(builder, code), likely=False):
+            builder.ret(cgutils.true_bit)
+    builder.ret(cgutils.false_bit)
+    return function
 
 
 def _field_type(kind: Bundle, name: str) -> Any:

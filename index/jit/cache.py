@@ -13,22 +13,45 @@ import hashlib
 import pickle
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from contextvars import ContextVar
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from numba import config
 from numba.core.caching import NullCache
 from numba.core.compiler import CompileResult
 from numba.core.serialize import dumps
 
 from tocsin.index.jit.bundles import Bundle
-from tocsin.index.jit.folders import cache_folders, read_cached, writable_folder, write_cached
+from tocsin.index.jit.folders import is_cached, read_cached, writable_folder, write_cached
 from tocsin.index.jit.source_hash import library_hash, module_hash, read_source
+from tocsin.index.jit.target import target_key
 
 
 class KernelBusy(BaseException):
     """Another process is compiling the kernel whose file is named. Handlers of ordinary errors must let this pass."""
+
+
+class KernelMissing(BaseException):
+    """The kernel whose file is named is not cached yet. Handlers of ordinary errors must let this pass."""
+
+
+_IS_CACHED_ONLY = ContextVar("is_cached_only", default=False)
+
+
+@contextmanager
+def cached_only() -> Iterator[None]:
+    """Let this thread raise `KernelMissing` instead of compiling a kernel or waiting for one."""
+    token = _IS_CACHED_ONLY.set(True)
+    try:
+        yield
+    finally:
+        _IS_CACHED_ONLY.reset(token)
+
+
+def is_cached_only() -> bool:
+    """Return whether this thread is inside `cached_only`."""
+    return _IS_CACHED_ONLY.get()
 
 
 @contextmanager
@@ -39,9 +62,13 @@ def claim_file(name: str, wait: bool = True) -> Iterator[None]:
     ------
     KernelBusy
         Another process has the right, and ``wait`` is false.
+    KernelMissing
+        The file does not exist, and this thread is inside `cached_only`.
     """
+    if (is_missing := not is_cached(name)) and is_cached_only():
+        raise KernelMissing(name)
     with ExitStack() as held:
-        if not any((folder / name).exists() for folder in cache_folders()) and (folder := writable_folder()):
+        if is_missing and (folder := writable_folder()):
             path = (folder / name).with_suffix(".lock")
             try:
                 path.parent.mkdir(parents=True, exist_ok=True)
@@ -66,18 +93,16 @@ class KernelCache(NullCache):
         self._closure = function.__closure__ or ()
         read_source(self._source)
 
-    def file_name(self, signature: Any, context: Any) -> str:
+    def file_name(self, signature: Any) -> str:
         """Return the name of the file for these argument types, relative to a cache folder."""
         fields = [name for argument in signature for name in _field_names(argument)]
         closure = [dumps(cell.cell_contents) for cell in self._closure]
-        return str(
-            Path(self._package, f"{self._current}{_digest(*signature, *fields, *closure, target_key(context))}.nbc")
-        )
+        return str(Path(self._package, f"{self._current}{_digest(*signature, *fields, *closure, target_key())}.nbc"))
 
     def load_overload(self, sig: Any, target_context: Any) -> Any:
         """Return the cached code, or None if its file is missing, truncated or refers to classes that are gone."""
-        target_context.refresh()
-        for content in read_cached(self.file_name(sig, target_context)):
+        # Numba's own cache refreshes the context first, which imports most of Numba. Only compiling needs that.
+        for content in read_cached(self.file_name(sig)):
             try:
                 signature, compiled = pickle.loads(content)
             except (EOFError, pickle.UnpicklingError, ImportError, AttributeError):
@@ -92,7 +117,7 @@ class KernelCache(NullCache):
         if folder is None or cres.library.has_dynamic_globals:  # such code holds addresses of this process
             return
         with suppress(OSError):  # a full disk must not fail the call
-            write_cached(self.file_name(sig, cres.target_context), dumps((sig, cres._reduce())))
+            write_cached(self.file_name(sig), dumps((sig, cres._reduce())))
             for file in (folder / self._package).glob(f"{self._kernel}*"):
                 if not file.name.startswith(self._current):
                     _unmark_other_versions(folder)
@@ -101,11 +126,6 @@ class KernelCache(NullCache):
     @cached_property
     def _current(self) -> str:
         return f"{self._kernel}{_digest(module_hash(self._source))}-"
-
-
-def target_key(context: Any) -> str:
-    """Return a hash of the processor and the compiler options that a Numba context generates code for."""
-    return _digest(context.codegen().magic_tuple(), config.BOUNDSCHECK, int(config.OPT))  # type: ignore[attr-defined]
 
 
 def _unmark_other_versions(folder: Path) -> None:

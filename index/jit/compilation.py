@@ -15,18 +15,20 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
 from numba import config
 
+from tocsin.index.jit.cache import is_cached_only
 from tocsin.index.jit.compile_process import MAX_WORKERS, count_workers
 from tocsin.index.jit.folders import cache_folders, writable_folder
 from tocsin.index.jit.locks import synchronized
 from tocsin.index.jit.marker import is_marked, state_file
-from tocsin.index.jit.portable import PORTABLE_VARIABLE
+from tocsin.index.jit.progress import showing_progress
+from tocsin.index.jit.target import PORTABLE_VARIABLE, is_portable
 from tocsin.schemas.errors import TocsinError
 
 MODE_VARIABLE = "TOCSIN_COMPILE"
@@ -35,7 +37,7 @@ MODE_VARIABLE = "TOCSIN_COMPILE"
 WARM_UP = "tocsin.stream.warm_up"
 """The module whose steps call every kernel. Only the child imports it."""
 
-_CPU_SECONDS, _USEFUL_CORES = 120.0, 3
+_CPU_SECONDS, _USEFUL_CORES = 70.0, 3
 _PRIOR = 0.1
 """The first estimate counts as much as this share of measured progress."""
 
@@ -115,13 +117,16 @@ class Compilation:
         """Note that kernels are about to be called. After a failure that compiles them, so the oracle saves nothing."""
         self._inline_seconds = 0.0
 
-    def wait(self) -> None:
-        """Return when the compilation has finished or failed. Show its progress if standard error is a terminal."""
+    def wait(self, until: Callable[[], bool] = lambda: False, is_logged: bool = False) -> None:
+        """Return when the compilation has finished or failed, or when ``until`` holds.
+
+        Standard error shows the progress if it is a terminal. With ``is_logged``, any other gets a line now and then.
+        """
         if self._poll_in_foreground():
             return
         try:
-            with _progress_bar() as show:
-                while not self.poll():
+            with showing_progress(is_logged) as show:
+                while not self.poll() and not until():
                     show(*self.estimate())
                     time.sleep(_POLL_SECONDS)
         except KeyboardInterrupt:
@@ -256,16 +261,17 @@ def poll_kernels(engine: str) -> bool:
     return is_over and not compilation.seconds_to_kernels()
 
 
-def await_kernels(engine: str) -> None:
-    """Wait until an engine's kernels are compiled, or until the calls will have to compile them."""
-    if is_inline():
+def await_kernels(engine: str, until: Callable[[], bool] = lambda: False) -> None:
+    """Wait until an engine's kernels are compiled, until the calls will have to compile them, or ``until`` holds."""
+    if is_inline() or is_cached_only():
         return
     compilation = compilation_of(engine)
     if not compilation.poll():
         _report(compilation, is_over=False)
-        compilation.wait()
-    _report(compilation, is_over=True)
-    compilation.stop_deferring()
+        compilation.wait(until)
+    if compilation.poll():
+        _report(compilation, is_over=True)
+        compilation.stop_deferring()
 
 
 def _report(compilation: Compilation, is_over: bool) -> None:
@@ -305,26 +311,11 @@ def child_environment() -> dict[str, str]:
     variables = {
         "PYTHONPATH": os.pathsep.join(str(Path(path).absolute()) for path in sys.path),
         MODE_VARIABLE: "inline",
-        PORTABLE_VARIABLE: "0",  # if it has taken effect here, Numba's own variables say so
+        PORTABLE_VARIABLE: str(int(is_portable())),
     }
     if config.CACHE_DIR:  # type: ignore[attr-defined]
         variables["NUMBA_CACHE_DIR"] = str(cache_folders()[0].parent)
     return {**os.environ, **variables, "OPENBLAS_NUM_THREADS": "1"}
-
-
-@contextmanager
-def _progress_bar() -> Iterator[Callable[[float, float], None]]:
-    """Yield a function that shows the share done and the seconds left."""
-    from rich.console import Console
-    from rich.progress import BarColumn, Progress, TaskProgressColumn
-
-    console = Console(stderr=True)
-    columns = "compiling the matching kernels", BarColumn(), TaskProgressColumn(), "{task.description}"
-    with Progress(
-        *columns, console=console, transient=True, redirect_stdout=False, disable=not console.is_terminal
-    ) as bar:
-        task = bar.add_task("", total=1)
-        yield lambda done, left: bar.update(task, completed=done, description=f"about {5 * (left // 5 + 1):.0f} s left")
 
 
 def _for_all(action: Callable[[Compilation], None]) -> None:

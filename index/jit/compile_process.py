@@ -3,10 +3,13 @@
 Only a call reveals a kernel's argument types, so the kernels are compiled by running warm-up steps, in forked workers.
 Steps share kernels. A worker that meets a kernel which another process is compiling abandons its step and takes another
 one; the step is run again once that kernel is cached.
+
+The steps come in two stages. The first has the kernels for a plain filter, which a matcher uses once it is marked.
 """
 
 from __future__ import annotations
 
+import gc
 import multiprocessing
 import os
 import shutil
@@ -14,7 +17,7 @@ import signal
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from importlib import import_module
 from multiprocessing.connection import Connection, wait
@@ -23,7 +26,8 @@ from typing import cast
 
 from tocsin.index.jit.cache import KernelBusy, KernelCache, claim_file
 from tocsin.index.jit.folders import cache_folders
-from tocsin.index.jit.marker import mark, state_file
+from tocsin.index.jit.marker import first_stage_of, mark, state_file
+from tocsin.index.jit.target import kernel_target
 
 Step = Callable[[], object]
 
@@ -33,7 +37,7 @@ _POLL_SECONDS = 0.05
 
 
 def main(module: str, engine: str, lock: str) -> None:
-    """Run the ``steps(engine)`` of a module and mark the engine as compiled. ``lock`` is the locked progress file."""
+    """Run a module's ``first_steps`` and ``steps`` for an engine, and mark both. ``lock`` is the progress file."""
     if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.SIG_DFL)  # Python's handler would wait for LLVM to return
     _watch_owner()
@@ -42,11 +46,22 @@ def main(module: str, engine: str, lock: str) -> None:
     shutil.rmtree(scratch, ignore_errors=True)
     scratch.mkdir()
     tempfile.tempdir = str(scratch)
+    gc.disable()  # the workers collect after each kernel
     warm_up = import_module(module)
-    steps, total = warm_up.steps(engine), warm_up.code_bytes(engine)
+    kernel_target.target_context.refresh()  # once for all workers
+    gc.freeze()
+    first, total = warm_up.first_steps(engine), warm_up.code_bytes(engine)
+    steps = [*first, *warm_up.steps(engine)]
+    workers = _Workers(steps, min(len(steps), count_workers()))
     with Path(lock).open("r+b", buffering=0) as progress:
-        for size in run_steps(steps, min(len(steps), count_workers())):
+
+        def report(size: int) -> None:
             os.pwrite(progress.fileno(), b"%.4f" % min(size / total, 0.99), 0)
+
+        if first:
+            workers.run(range(len(first)), report)
+            mark(first_stage_of(engine))
+        workers.run(range(len(first), len(steps)), report)
     shutil.rmtree(scratch, ignore_errors=True)
     mark(engine)
 
@@ -75,32 +90,37 @@ def _memory_limits() -> Iterator[int]:
                     yield int(Path("/sys/fs/cgroup", controllers, path, name).read_text())
 
 
-def run_steps(steps: Sequence[Step], workers: int) -> Iterator[int]:
-    """Run each step to its end in some worker. Yield the size in bytes of the cached kernels that they used so far."""
-    pipes = [_start_worker(steps) for _ in range(workers)]
-    pending: dict[int, str | None] = dict.fromkeys(range(len(steps)))  # with the file that the step waits for
-    running: dict[Connection, int] = {}
-    sizes: dict[str, int] = {}
-    while pending or running:
-        for place, pipe in enumerate(pipes):
-            # Neighbouring steps share helpers, which each process compiles anew. So workers start from both ends.
-            order = () if pipe in running else sorted(pending, reverse=place % 2 == 1)
-            if (step := next((step for step in order if not _is_claimed(pending[step])), None)) is not None:
-                del pending[step]
-                running[pipe] = step
-                pipe.send(step)
-        for pipe in cast("list[Connection]", wait(pipes, _POLL_SECONDS)):
-            try:
-                message = pipe.recv()
-            except EOFError:
-                raise SystemExit("a compiling worker failed or was killed") from None
-            if isinstance(message, dict):
-                sizes |= message
-                yield sum(sizes.values())
-            elif message is None:
-                del running[pipe]
-            else:
-                pending[running.pop(pipe)] = message
+class _Workers:
+    """Forked processes that run steps, given by their positions in a list."""
+
+    def __init__(self, steps: Sequence[Step], count: int) -> None:
+        self._pipes = [_start_worker(steps) for _ in range(count)]
+        self._sizes: dict[str, int] = {}
+
+    def run(self, steps: Iterable[int], report: Callable[[int], None]) -> None:
+        """Run each step to its end in some worker. Report the size in bytes of the cached kernels used so far."""
+        pending: dict[int, str | None] = dict.fromkeys(steps)  # with the file that the step waits for
+        running: dict[Connection, int] = {}
+        while pending or running:
+            for place, pipe in enumerate(self._pipes):
+                # Neighbouring steps share helpers, which each process compiles anew. So workers start from both ends.
+                order = () if pipe in running else sorted(pending, reverse=place % 2 == 1)
+                if (step := next((step for step in order if not _is_claimed(pending[step])), None)) is not None:
+                    del pending[step]
+                    running[pipe] = step
+                    pipe.send(step)
+            for pipe in cast("list[Connection]", wait(self._pipes, _POLL_SECONDS)):
+                try:
+                    message = pipe.recv()
+                except EOFError:
+                    raise SystemExit("a compiling worker failed or was killed") from None
+                if isinstance(message, dict):
+                    self._sizes |= message
+                    report(sum(self._sizes.values()))
+                elif message is None:
+                    del running[pipe]
+                else:
+                    pending[running.pop(pipe)] = message
 
 
 def _is_claimed(name: str | None) -> bool:
@@ -126,6 +146,9 @@ def _work(steps: Sequence[Step], pipe: Connection, other_end: Connection) -> Non
     def claim(name: str) -> Iterator[None]:
         with claim_file(name, wait=False):
             yield
+        # Collecting during a compilation would rescan Numba's many objects, and so would a full collection now.
+        gc.collect(0)
+        gc.freeze()
         # This fails if the kernel could not be stored, so that the engine is not marked.
         pipe.send({name: max((folder / name).stat().st_size for folder in cache_folders() if (folder / name).exists())})
 

@@ -15,11 +15,14 @@ from pathlib import Path
 from numba import config
 from platformdirs import user_cache_path
 
+PREBUILT_FOLDER = Path(__file__).absolute().with_name(f"prebuilt-{sys.implementation.cache_tag}")
+"""The kernels that ``make wheel`` puts into the package. A checkout has none, and nothing is ever written here."""
+
 
 @cache
 def cache_folders() -> tuple[Path, ...]:
     """Return the folders to read. They include the installation's, which ``NUMBA_CACHE_DIR`` must not hide."""
-    return tuple(dict.fromkeys((*_output_folders(), _installed_folder())))
+    return tuple(dict.fromkeys((*_output_folders(), _installed_folder(), PREBUILT_FOLDER)))
 
 
 def _installed_folder() -> Path:
@@ -64,6 +67,11 @@ def _is_private(folder: Path) -> bool:
         state.st_uid in (0, os.geteuid()) and (not state.st_mode & stat.S_IWOTH or state.st_mode & stat.S_ISVTX)
         for state in states
     )
+
+
+def is_cached(name: str) -> bool:
+    """Return whether a cache file exists."""
+    return any((folder / name).exists() for folder in cache_folders())
 
 
 def read_cached(name: str) -> list[bytes]:

@@ -6,16 +6,15 @@ from collections.abc import Sequence
 from typing import Any
 
 from llvmlite import ir
-from numba import config, types
+from numba import types
 from numba.core import cgutils
-from numba.core.codegen import get_host_cpu_features
+
+from tocsin.index.jit.target import processor
 
 
 def has_feature(feature: str) -> bool:
     """Return whether the compilation target has a CPU feature, given by its LLVM name."""
-    known = config.CPU_FEATURES  # type: ignore[attr-defined]
-    known = get_host_cpu_features() if known is None else known
-    return f"+{feature}" in known.split(",")
+    return processor().has(feature)
 
 
 def address(context: Any, builder: Any, kind: types.Array, array: Any, pos: Sequence[Any], item: ir.Type) -> Any:

@@ -18,17 +18,18 @@ from numba.core.registry import CPUDispatcher
 
 from tocsin.index.jit.bundles import bundle
 from tocsin.index.jit.cache import KernelCache
-from tocsin.index.jit.linking import linked_type
-from tocsin.index.jit.portable import select_target
-from tocsin.index.jit.unsigned_indices import KernelCompiler
+from tocsin.index.jit.compiler.linking import linked_type
+from tocsin.index.jit.compiler.pipeline import KernelCompiler
+from tocsin.index.jit.compiler.shortcuts import taking_shortcuts
+from tocsin.index.jit.target import kernel_target
 
 __all__ = ["bundle", "inlined", "kernel"]
-
-select_target()
 
 
 class Kernel(CPUDispatcher):
     """A dispatcher that compiles and caches machine code for calls from Python, and only LLVM IR for other kernels."""
+
+    targetdescr: Any = kernel_target
 
     def __init__(self, function: Callable[..., Any], **options: bool) -> None:
         options = {"nopython": True, "nogil": True, "_nrt": False, "no_cfunc_wrapper": True, **options}
@@ -38,7 +39,7 @@ class Kernel(CPUDispatcher):
     def compile(self, sig: Any) -> Any:
         """Load or compile the code for a tuple of argument types, unless another process is compiling it already."""
         # The compiler lock comes first: a fork waits for it, so no child inherits the claim.
-        with global_compiler_lock, self._cache.claim(self._cache.file_name(sig, self.targetctx)):
+        with global_compiler_lock, self._cache.claim(self._cache.file_name(sig)), taking_shortcuts():
             return super().compile(sig)
 
     @cached_property

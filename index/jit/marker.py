@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from numba.core.registry import cpu_target
-
-from tocsin.index.jit.cache import target_key
 from tocsin.index.jit.folders import read_cached, write_cached
-from tocsin.index.jit.portable import select_target
 from tocsin.index.jit.source_hash import library_hash
+from tocsin.index.jit.target import target_key
 
 
 def is_marked(engine: str) -> bool:
@@ -20,7 +17,11 @@ def mark(engine: str) -> None:
     write_cached(state_file(engine, "compiled"), library_hash().encode())
 
 
+def first_stage_of(engine: str) -> str:
+    """Return the name under which the kernels that an engine compiles first are marked."""
+    return f"{engine}.first"
+
+
 def state_file(engine: str, suffix: str) -> str:
     """Return the name of a file about an engine's kernels for this processor, relative to a cache folder."""
-    select_target()
-    return f"{engine}-{target_key(cpu_target.target_context)}.{suffix}"
+    return f"{engine}-{target_key()}.{suffix}"

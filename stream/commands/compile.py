@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -34,8 +35,8 @@ def compile_kernels(
 ) -> None:
     """Compile the matching kernels now, on all cores, so that no later start has to.
 
-    Nothing happens if they are cached already. For an image that runs on other x86-64 processors, set
-    TOCSIN_PORTABLE=1 both here and where it runs.
+    Nothing happens if they are cached already, or came with the wheel. For an installation that moves to other
+    x86-64 processors, set TOCSIN_PORTABLE=1 both here and where it runs.
     """
     settings = load(context, config, overrides)
     if import_from is not None and (engines or export_to is not None):
@@ -45,9 +46,11 @@ def compile_kernels(
     from tocsin.stream.spark.kernel_cache import compile_engines
 
     if import_from is not None:
-        import_kernels(import_from)
+        imported = import_kernels(import_from)
+        print(f"tocsin: installed the kernels of {', '.join(imported)} from {import_from}", file=sys.stderr)
         return
     names = [engine_named(name).name for name in engines or [settings.job.engine]]
     compile_engines(names)
     if export_to is not None:
         export_kernels(names, export_to)
+        print(f"tocsin: wrote the kernels of {', '.join(names)} to {export_to}", file=sys.stderr)

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import sys
 import threading
-import time
 from collections.abc import Sequence
 from pathlib import Path
 
 from tocsin.index.engines import engine_named
 from tocsin.index.jit.compilation import compilation_of
 from tocsin.index.jit.marker import is_marked, mark
+from tocsin.index.jit.progress import log_progress
 from tocsin.index.tools.parent_process import exit_with_parent
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.stop import StopRequest
@@ -19,8 +19,6 @@ from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.spark.daemon import SUBSET
 
 COMPILING = "compiling the matching kernels, once, about a minute"
-
-_REPORT_SECONDS = 15.0
 
 
 def ensure_compiled(engine: str, log: Path, stop: StopRequest, say: LogFunction) -> None:
@@ -42,13 +40,10 @@ def ensure_compiled(engine: str, log: Path, stop: StopRequest, say: LogFunction)
     say(COMPILING)
     compilation = compilation_of(engine)
     compilation.log = log
-    due = time.monotonic() + _REPORT_SECONDS
+    show = log_progress(say)
     try:
         while not compilation.poll() and not stop.wait(0.1):
-            if time.monotonic() > due:
-                due += _REPORT_SECONDS
-                done, seconds = compilation.estimate()
-                say(f"compiling the matching kernels: {done:.0%}, about {seconds:.0f} s left")
+            show(*compilation.estimate())
         if compilation.error is not None and not stop.wait(0.5):
             say(f"precompiling the kernels failed: {compilation.error}; the workers will compile them on demand")
     finally:
@@ -67,7 +62,7 @@ def compile_engines(engines: Sequence[str]) -> None:
         compilation = compilation_of(engine)
         if not compilation.poll():
             print(f"tocsin: compiling the kernels of the engine {engine}, once", file=sys.stderr)
-            compilation.wait()
+            compilation.wait(is_logged=True)
         if compilation.error is not None:
             raise TocsinError(f"cannot compile the kernels of the engine {engine}: {compilation.error}")
 

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import ast
 import os
 import subprocess
 import sys
+from importlib import import_module
 from itertools import product
 from pathlib import Path
 
 import pytest
+
+from tocsin.index.jit.kernel import Kernel
 
 ROOT = Path(__file__).parents[2]
 
@@ -17,6 +21,7 @@ from tocsin.stream.demo.workload import build_workload
 from tocsin.stream.warm_up import warm_up
 from tests.stream.test_warm_up import compiled, match_flights, match_in_process
 from tests.stream.test_warm_up import match_forwarded, match_sorted, match_texts, match_workloads
+from tests.support.index import public_api
 
 warm_up()
 before = compiled()
@@ -27,8 +32,53 @@ match_texts()
 match_forwarded()
 match_workloads()
 match_in_process()
+public_api.call_everything()
 print(sorted(compiled() - before))
 """
+
+
+README = """
+import tocsin
+from tests.stream.test_warm_up import compiled
+from tocsin.stream.warm_up import first_steps
+
+for step in first_steps("block"):
+    step()
+before = compiled()
+matcher = tocsin.Matcher()
+matcher.add("late", "origin = 'JFK' and dep_delay > 60", priority=1, labels={"desk": "ops"})
+assert matcher.match({"origin": "JFK", "dep_delay": 75}, top=10)
+print(sorted(compiled() - before))
+"""
+
+UNCALLED = """
+from tests.stream.test_warm_up import find_uncalled
+from tocsin.stream.warm_up import warm_up
+
+warm_up()
+print(*find_uncalled())
+"""
+
+
+def find_uncalled() -> list[str]:
+    """Return the kernels without code that a plain function names, outside the other engines."""
+    kernels = {}
+    for path in sorted((ROOT / "index").rglob("[!_]*.py")):
+        if path.relative_to(ROOT).parts[1] in ("classic", "ranked", "keywords"):
+            continue
+        names = vars(import_module(".".join(("tocsin", *path.relative_to(ROOT).with_suffix("").parts))))
+        for function in ast.walk(ast.parse(path.read_text())):
+            if isinstance(function, ast.FunctionDef) and not isinstance(names.get(function.name), Kernel):
+                for node in ast.walk(function):
+                    if isinstance(node, ast.Name):
+                        value = names.get(node.id)
+                    elif isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name):
+                        value = getattr(names.get(node.value.id), "__dict__", {}).get(node.attr)
+                    else:
+                        continue
+                    if isinstance(value, Kernel):
+                        kernels[f"{value.__module__.rpartition('.')[2]}.{value.__name__}"] = value
+    return sorted(name for name, kernel in kernels.items() if not kernel.signatures)
 
 
 def compiled() -> set[str]:
@@ -162,7 +212,23 @@ def test_after_a_compilation_from_scratch_the_cache_is_complete(tmp_path: Path) 
     assert set(tmp_path.rglob("*.nbc")) == files
 
 
-def test_no_kernel_is_compiled_after_the_warm_up() -> None:
-    done = subprocess.run([sys.executable, "-c", COUNT], cwd=ROOT, capture_output=True, text=True, check=False)
+def run(program):
+    done = subprocess.run([sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-    assert done.stdout.strip() == "[]"
+    return done.stdout.strip()
+
+
+def test_no_kernel_is_compiled_after_the_warm_up() -> None:
+    assert run(COUNT) == "[]"
+
+
+def test_the_warm_up_reaches_every_kernel_that_python_can_call():
+    """Unlike the test above, this finds a kernel that only a rare input leads to."""
+    of_other_engines = {"event_block._fill_plain", "terms._find"}
+    unused_by_the_product = {"groups.select_groups", "min_scores._merge"}
+    in_an_overload = {"nontemporal._whole_lines"}
+    assert set(run(UNCALLED).split()) == of_other_engines | unused_by_the_product | in_an_overload
+
+
+def test_the_first_stage_has_the_kernels_for_the_example_of_the_readme():
+    assert run(README) == "[]"

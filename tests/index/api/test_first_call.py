@@ -19,6 +19,7 @@ from tocsin import Matcher, ValidationError
 from tocsin.index.api import matcher as matcher_module
 from tocsin.index.api import oracle_search
 from tocsin.index.jit import compilation, marker
+from tocsin.index.jit.cache import KernelMissing, cached_only, is_cached_only
 from tocsin.index.jit.folders import writable_folder
 from tocsin.index.jit.interpreter import interpreting, is_interpreting, python_form
 from tocsin.index.jit.kernel import Kernel, kernel
@@ -62,7 +63,7 @@ def compiling(monkeypatch):
             marker.mark("block")
 
     key = uuid.uuid4().hex
-    monkeypatch.setattr(marker, "target_key", lambda _: key)
+    monkeypatch.setattr(marker, "target_key", lambda: key)
     monkeypatch.setattr(compilation, "_compilations", {})
     yield context
     for file in writable_folder().glob(f"*-{key}.*"):
@@ -186,6 +187,41 @@ def test_a_notify_that_waits_for_the_kernels_remembers_each_event_once(compiling
     assert [n for n, own in enumerate(matcher.notify([{"x": 1}] * 150, [NOW] * 150)) if own] == [99]
 
 
+def test_a_matcher_uses_the_first_stage_at_once_and_the_oracle_while_a_kernel_is_missing(compiling, monkeypatch):
+    """Each round lacks a later kernel, so that the call is interrupted at every step of a build and of a search."""
+    expected, asked, best_matches = answers(filled()), [], oracle_search.best_matches
+    monkeypatch.setattr(oracle_search, "best_matches", lambda *given: asked.append(1) or best_matches(*given))
+    monkeypatch.setenv(compilation.MODE_VARIABLE, "background")
+    call, calls_left = Kernel.__call__, [0]
+
+    def call_or_miss(called, *arguments):
+        calls_left[0] -= 1
+        if calls_left[0] == 0:
+            assert is_cached_only()
+            raise KernelMissing(marker.state_file("block", "late"))
+        return call(called, *arguments)
+
+    with compiling(), monkeypatch.context() as patch:
+        patch.setattr(Kernel, "__call__", call_or_miss)
+        marker.mark(marker.first_stage_of("block"))
+        assert (answers(filled()), asked) == (expected, [])
+        late = writable_folder() / marker.state_file("block", "late")
+        for calls in range(1, -calls_left[0], 7):
+            late.unlink(missing_ok=True)
+            matcher, calls_left[0] = filled(), calls
+            assert answers(matcher) == expected
+            assert bool(asked) == (calls_left[0] == 0)
+            asked.clear()
+            late.touch()
+            assert (answers(matcher), asked) == (expected, [])
+            calls_left[0] = 0
+
+
+def test_a_kernel_that_is_not_cached_is_missing_instead_of_compiled():
+    with cached_only(), pytest.raises(KernelMissing, match="_double"):
+        _double(np.zeros(1, np.int8))
+
+
 @kernel
 def _double(numbers):
     numbers[0] *= 2
@@ -201,7 +237,7 @@ def test_a_kernel_that_is_not_loaded_is_interpreted_instead_of_compiled():
 @pytest.mark.parametrize("many", ["events", "subscriptions"])
 def test_only_work_that_outlasts_the_compilation_waits(compiling, monkeypatch, many):
     waiting, finish = threading.Event(), threading.Event()
-    monkeypatch.setattr(matcher_module, "await_kernels", lambda _: waiting.set() or finish.wait(600))
+    monkeypatch.setattr(matcher_module, "await_kernels", lambda *_: waiting.set() or finish.wait(600))
     monkeypatch.setattr(compilation.Compilation, "estimate", lambda _: (0.9, 1.0))
     events = EVENTS[:1] * (10_000 if many == "events" else 1)
     with ThreadPoolExecutor(1) as pool:

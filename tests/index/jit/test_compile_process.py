@@ -12,7 +12,7 @@ import pytest
 
 from tests.support.waiting import wait_for
 from tocsin import TocsinError
-from tocsin.index.jit import compilation, portable
+from tocsin.index.jit import compilation, target
 
 pytestmark = pytest.mark.slow
 
@@ -47,6 +47,9 @@ def gated():
     while not (HERE / "go").exists():
         time.sleep(0.02)
     last(1)
+
+def first_steps(engine):
+    return [lambda: shared(1)] if engine == "tiny" else []
 
 def steps(engine):
     with (HERE / "children").open("a") as file:
@@ -133,6 +136,7 @@ def test_processes_that_start_together_compile_each_kernel_once(programs):
 def test_the_child_outlives_a_short_program_without_holding_its_pipes(programs):
     assert programs.run("print(poll_kernels('tiny'))")[0] == "False\n"
     compilers = programs.compilers()
+    assert [file.name[:11] for file in programs.folder.glob("cache/*/*.compiled")] == ["tiny.first-"]
     programs.let_finish()
     await_end(compilers)
     assert list(programs.folder.glob("cache/*/tiny-*.compiled"))
@@ -288,28 +292,44 @@ def test_an_unknown_mode_is_rejected(monkeypatch):
         compilation.poll_kernels("block")
 
 
-@pytest.mark.skipif("+avx2" not in portable.get_host_cpu_features(), reason="needs an x86-64 processor with AVX2")
-def test_portable_kernels_are_found_on_another_processor(programs):
-    program = "import tiny_steps; print(tiny_steps.last(1))"
-    other = "import llvmlite.binding as llvm; llvm.get_host_cpu_name = lambda: 'haswell'; "
-    assert programs.run(program, TOCSIN_PORTABLE="1")[0] == programs.run(other + program, TOCSIN_PORTABLE="1")[0]
-    assert programs.lines("compiled") == ["last"]
+needs_avx2 = pytest.mark.skipif(not target.processor().has("avx2"), reason="needs an x86-64 processor with AVX2")
+
+USER_TARGET = """
+import numba, llvmlite.binding as llvm
+own = numba.njit(lambda x: x + 1)
+print(own(1), own.targetctx.codegen().magic_tuple()[1] == llvm.get_host_cpu_name())
+"""
 
 
-@pytest.mark.skipif("+avx2" not in portable.get_host_cpu_features(), reason="needs an x86-64 processor with AVX2")
-def test_the_child_compiles_for_the_host_if_the_program_has_used_numba_first(programs):
+@needs_avx2
+def test_portable_kernels_are_found_on_another_processor_and_leave_the_user_s_target_alone(programs):
     programs.let_finish()
-    (programs.folder / "sitecustomize.py").write_text(
-        "import sys\nif sys.argv == ['-c']:\n    import numba; numba.njit(lambda: 0)"
+    program = "await_kernels('tiny'); import tiny_steps; print(tiny_steps.last(1))"
+    other = "import llvmlite.binding as llvm; llvm.get_host_cpu_name = lambda: 'haswell'; "
+    assert programs.run(program + USER_TARGET, TOCSIN_PORTABLE="1")[0] == "3\n2 True\n"
+    assert programs.run(other + program, TOCSIN_PORTABLE="1") == ("3\n", "")
+    assert programs.lines("compiled") == ["shared", "last", "<lambda>"]
+
+
+@needs_avx2
+def test_a_wheel_s_kernels_are_used_without_a_setting_unless_they_do_not_fit(programs):
+    program = "from pathlib import Path; from tocsin.index.jit import folders, marker, target"
+    program += "; folders.PREBUILT_FOLDER = target.PREBUILT_FOLDER = Path('prebuilt').absolute()"
+    program += "; folders.cache_folders.cache_clear(); target.processor.cache_clear(); {}"
+    program += "; print(target.is_portable(), is_marked('tiny'))"
+    programs.run(
+        "import tiny_steps; from tocsin.index.jit.marker import mark; tiny_steps.last(1); mark('tiny')",
+        TOCSIN_PORTABLE="1",
     )
-    program = "await_kernels('tiny'); print(is_marked('tiny'))"
-    output, errors = programs.run(program, TOCSIN_PORTABLE="1", PYTHONPATH=str(programs.folder))
-    assert (output, errors.count("TOCSIN_PORTABLE is ignored")) == ("True\n", 1)
+    next(programs.folder.glob("cache/*")).rename(programs.folder / "prebuilt")
+    assert programs.run(program.format("import tiny_steps; tiny_steps.last(1)"))[0] == "True True\n"
+    assert programs.lines("compiled") == ["last"]
+    assert programs.run(program.format("pass"), TOCSIN_PORTABLE="0")[0] == "False False\n"
+    other_numba = "import numba; numba.__version__ = '0.68.99'; target.library_hash.cache_clear()"
+    assert programs.run(program.format(other_numba))[0] == "False False\n"
 
 
 def test_a_processor_without_avx2_ignores_the_portable_setting(monkeypatch):
     monkeypatch.setenv("TOCSIN_PORTABLE", "1")
-    monkeypatch.setattr(portable, "get_host_cpu_features", lambda: "+sse3,-avx2")
-    before = dict(os.environ)
-    portable.select_target()
-    assert os.environ == before
+    monkeypatch.setattr(target, "get_host_cpu_features", lambda: "+sse3,-avx2")
+    assert target.processor.__wrapped__().features == "+sse3,-avx2"

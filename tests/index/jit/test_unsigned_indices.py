@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from numba import njit
 
-from tocsin.index.jit.unsigned_indices import KernelCompiler
+from tocsin.index.jit.compiler.pipeline import KernelCompiler
 
 ROW = np.arange(5)
 TABLE = np.arange(15, dtype=np.int32).reshape(5, 3)

@@ -10,9 +10,7 @@ from __future__ import annotations
 from typing import Any
 
 from numba.core import ir, types
-from numba.core.compiler import CompilerBase, DefaultPassBuilder
 from numba.core.compiler_machinery import FunctionPass, register_pass
-from numba.core.typed_passes import NopythonRewrites
 
 
 @register_pass(mutates_CFG=False, analysis_only=False)
@@ -37,17 +35,6 @@ class UnsignedIndices(FunctionPass):
             del state.calltypes[node]  # Numba's dictionary rejects overwriting a key
             state.calltypes[node] = signature
         return bool(changed)
-
-
-class KernelCompiler(CompilerBase):
-    """Numba's nopython pipeline with `UnsignedIndices` added."""
-
-    def define_pipelines(self):  # type: ignore[no-untyped-def]
-        """Return the pass pipeline."""
-        manager = DefaultPassBuilder.define_nopython_pipeline(self.state)
-        manager.add_pass_after(UnsignedIndices, NopythonRewrites)
-        manager.finalize()
-        return [manager]
 
 
 def _unsigned(index: Any) -> Any:

@@ -11,21 +11,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from numba.core import types
-from numba.core.codegen import JITCodeLibrary
 from numba.core.compiler import Flags, compile_extra
 from numba.core.typing.templates import AbstractTemplate
 
-from tocsin.index.jit.unsigned_indices import KernelCompiler
-
-
-class _Linkable(JITCodeLibrary):
-    """A code library that skips final optimization and code generation; the outermost kernel does both."""
-
-    def _optimize_final_module(self) -> None:
-        pass
-
-    def _finalize_final_module(self) -> None:
-        self._finalized = True
+from tocsin.index.jit.compiler.pipeline import KernelCompiler
 
 
 def linked_type(dispatcher: Any) -> types.Function:
@@ -39,7 +28,7 @@ def linked_type(dispatcher: Any) -> types.Function:
             if named:
                 return None
             if arguments not in compiled:
-                compiled[arguments] = _compile(dispatcher, arguments)
+                compiled[arguments] = compile_inner(dispatcher, arguments, KernelCompiler)
             return compiled[arguments].signature
 
         def get_impl_key(self, signature: Any) -> Any:
@@ -48,13 +37,13 @@ def linked_type(dispatcher: Any) -> types.Function:
     return types.Function(Call)
 
 
-def _compile(dispatcher: Any, arguments: tuple[types.Type, ...]) -> Any:
+def compile_inner(dispatcher: Any, arguments: tuple[types.Type, ...], compiler: type[Any]) -> Any:
     """Compile for the given argument types and register the result under its function descriptor."""
     function, context = dispatcher.py_func, dispatcher.targetctx
     flags: Any = Flags()
     dispatcher.targetdescr.options.parse_as_flags(flags, dispatcher.targetoptions)
-    flags.no_compile = flags.no_cpython_wrapper = True
-    library = _Linkable(context.codegen(), function.__qualname__)  # type: ignore[no-untyped-call]
-    result = compile_extra(dispatcher.typingctx, context, function, arguments, None, flags, {}, library, KernelCompiler)
+    flags.no_compile = flags.no_cpython_wrapper = flags.no_cfunc_wrapper = True
+    library = context.codegen().create_library(function.__qualname__)
+    result = compile_extra(dispatcher.typingctx, context, function, arguments, None, flags, {}, library, compiler)
     context.insert_user_function(result.fndesc, result.fndesc, [library])
     return result

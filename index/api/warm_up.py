@@ -1,0 +1,48 @@
+"""The first stage of the block engine's compilation: the kernels with which `Matcher` answers for plain filters."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from tocsin.index.api.event_decoder import EventDecoder
+from tocsin.index.api.memory_segments import build_segments, open_segments
+from tocsin.index.api.search import EventSearch, RankingOptions
+from tocsin.index.decoding.projection import projection_of
+from tocsin.index.engines import engine_named
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.search.reader import Snapshot
+from tocsin.index.segments.building import BuildOptions
+from tocsin.schemas.expression import And, In, Range
+from tocsin.schemas.limits import DEFAULT_LIMITS
+from tocsin.schemas.records import Event, Subscription
+
+_TOP = 10
+
+
+def plain_steps() -> list[Callable[[], None]]:
+    """Return steps that reach the large kernels by different routes, so that two workers compile them side by side."""
+    return [_translate, _match_one, _scan_one]
+
+
+def _translate() -> None:
+    """A segment by itself translates a block before it binds any other kernel."""
+    _build().segments[0].matcher.match(EventBlock.from_events([Event({"a": ("x",), "b": (2,)})], _TOP))
+
+
+def _match_one() -> None:
+    _search(_build())
+
+
+def _scan_one() -> None:
+    """An empty index needs no kernel of the build, which another worker is compiling meanwhile."""
+    _search(Snapshot(0, (), {}))
+
+
+def _build() -> Snapshot:
+    engine, plain = engine_named("block"), Subscription("s", And((In("a", ("x",)), Range("b", gt=1))))
+    return Snapshot(1, open_segments(engine, build_segments(engine, [plain], BuildOptions())), {})
+
+
+def _search(snapshot: Snapshot) -> None:
+    search = EventSearch(snapshot, EventDecoder(projection_of(snapshot), DEFAULT_LIMITS))
+    search.match_one(b'{"a": "x", "b": 2}', 0, RankingOptions(_TOP))
