@@ -7,7 +7,6 @@ set -euf
 folder=$1
 extra=$2
 constraints=${CONSTRAINTS:-requirements.lock}
-log=$folder/install.log
 new_enough='import sys; sys.exit(sys.version_info < (3, 11))'
 
 log_info() { echo "tocsin: $1" >&2; }
@@ -35,40 +34,7 @@ make_folder() {
         fail "$python cannot create a virtual environment; install its venv module (Debian and Ubuntu: apt-get install python3-venv)"
 }
 
-# Logs all of pip's output and, in a terminal, shows a one-line summary.
-show_progress() {
-    count=0
-    : >"$log"
-    while IFS= read -r line; do
-        printf '%s\n' "$line" >>"$log"
-        # shellcheck disable=SC2086 # word splitting is intended
-        case $line in
-            "Collecting "*) set -- $line; count=$((count + 1)); note "$count packages, $2" ;;
-            *"Downloading "*) set -- $line; note "$count packages, downloading ${2%%-*} ${3:-} ${4:-}" ;;
-            "Building wheel"*) note "$count packages, building" ;;
-            "Installing collected"*) note "unpacking $count packages" ;;
-        esac
-    done
-    note ""
-}
-
-note() {
-    [ ! -t 2 ] || printf '\r\033[K%s' "${1:+  $1}" >&2
-}
-
-install() {
-    log_info "installing packages, once (log: $log)"
-    failed=$folder/install.failed
-    rm -f "$failed"
-    { "$folder/bin/python" -m pip install --disable-pip-version-check --no-input --progress-bar off \
-        -c "$constraints" -e ".[$extra]" 2>&1 || touch "$failed"; } | show_progress
-    if [ -e "$failed" ]; then
-        tail -n 5 "$log" >&2
-        fail "the installation failed; check the network and try again (full log: $log)"
-    fi
-}
-
 if ! "$folder/bin/python" -c "$new_enough" >/dev/null 2>&1 || ! "$folder/bin/python" -m pip --version >/dev/null 2>&1; then
     make_folder
 fi
-install
+exec "$folder/bin/python" -P "$(dirname "$0")/install.py" "$extra" "$constraints"
