@@ -28,7 +28,7 @@ def demo(
 ) -> None:
     """Match real flights against subscriptions on a temporary broker and job; show alerts and latency.
 
-    The notifications of 1,000 random events, and all alerts of four alert policies, are checked against a reference
+    The notifications of 200 random events, and all alerts of four alert policies, are checked against a reference
     implementation; the exit code is 1 if any differ. No process is left running, even after Ctrl-C, and no files are
     left unless --keep is given.
     """

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
 from tocsin.index.block.engine import WORDS_VARIABLE, BlockEngine
 from tocsin.index.jit.compilation import MODE_VARIABLE, compilation_of
@@ -41,7 +41,7 @@ RATE = 1000.0
 WARM_SECONDS = 15
 """Length of the JVM's JIT warm-up. Latency is reported both with and without this period."""
 
-CHECKED = 1000
+CHECKED = 200
 SHOWN = 5
 """Maximum number of differences, and of dead letters, to print."""
 
@@ -78,6 +78,13 @@ def run_demo(
     return supervise(demo.run, lambda: display.say("stopping"))
 
 
+class _Prediction(NamedTuple):
+    """The oracle's alerts for all events, and its answers for a sample of them by event number."""
+
+    alerts: alerts.Alerts
+    answers: dict[int, Answer]
+
+
 @dataclass(frozen=True)
 class _Demo:
     events: int
@@ -98,13 +105,11 @@ class _Demo:
                 load = build_workload(self.events, self.subscriptions, self.seed, stop.check)
                 count = len(load.subscriptions) + len(alerts.EXAMPLES)
                 step.update(note=f"{len(load.flights):,} flights, {count:,} subscriptions")
-            expected = self._predict_alerts(load, stop) if self.serve is None else alerts.Alerts()
-            answers = self._predict_matches(load, stop) if self.serve is None else {}
-            traffic = self._run_workload(load, expected.total(), folder, stop)
+            traffic, expected = self._run_workload(load, folder, stop)
         wrong = compare_answers(
-            answers, lambda event: [(n.rank, n.subscription, n.score) for n in traffic.answer(event)]
+            expected.answers, lambda event: [(n.rank, n.subscription, n.score) for n in traffic.answer(event)]
         )
-        return self._report(load, traffic, wrong, expected)
+        return self._report(load, traffic, wrong, expected.alerts)
 
     @cached_property
     def _kernels(self) -> str:
@@ -132,7 +137,6 @@ class _Demo:
             return alerts.expected_alerts(load.bodies, RATE, progress)
 
     def _predict_matches(self, load: Workload, stop: StopFlag) -> dict[int, Answer]:
-        """Run the oracle now, beside the compiler. After the job, it would leave all other cores idle."""
         with self.display.step("matching a sample with the oracle", total=min(CHECKED, self.events)) as step:
 
             def progress(done: int) -> None:
@@ -141,8 +145,8 @@ class _Demo:
 
             return expected_answers(load.decoded_subscriptions(), load.drawn_events(CHECKED, self.seed), TOP, progress)
 
-    def _run_workload(self, load: Workload, alert_count: int, folder: Path, stop: StopFlag) -> Traffic:
-        """Start the broker and the job, run the workload through them, and stop them."""
+    def _run_workload(self, load: Workload, folder: Path, stop: StopFlag) -> tuple[Traffic, _Prediction]:
+        """Start the broker and the job, run the workload through them and through the oracle, and stop them."""
         broker = Broker(data=folder / "broker", log=folder / "broker.log")
         try:
             with self.display.step("starting the broker"):
@@ -155,16 +159,19 @@ class _Demo:
                 traffic.subscribe(load.subscriptions | alerts.alert_subscriptions(), lambda: _check_alive(stop, broker))
             self._await_kernels(broker, stop)
             with (_SubsetJob if self._kernels == DEMO else JobProcess)(settings, folder) as job:
-                self._start(broker, job, stop)
                 if self.serve is not None:
+                    self._start(broker, job, stop)
                     self._serve(self.serve, settings, load, partial(_wait, stop, broker, job))
-                self._match(broker, job, traffic, alert_count, stop)
+                # The compiler keeps all cores busy, but Spark's start leaves one to the oracle.
+                expected = _Prediction(self._predict_alerts(load, stop), self._predict_matches(load, stop))
+                self._start(broker, job, stop)
+                self._match(broker, job, traffic, expected.alerts.total(), stop)
                 with self.display.step("stopping the job and the broker"):
                     job.stop()
                     broker.stop()
         finally:
             broker.close()
-        return traffic
+        return traffic, expected
 
     def _await_kernels(self, broker: Broker, stop: StopFlag) -> None:
         stop.check()

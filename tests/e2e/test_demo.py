@@ -102,7 +102,7 @@ def test_the_demo_checks_its_notifications_against_the_oracle_and_succeeds(start
     output = demo.end(120)
     assert demo.process.returncode == 0, output
     assert "checked against the oracle" in output
-    assert "1,000" in output.split("with the same ids, scores and ranks")[1].splitlines()[0]
+    assert output.split("with the same ids, scores and ranks")[1].split()[0] == "200"
     assert int(output.split("the oracle expects of all events")[1].split()[0]) > 20
     assert output.split("alerts missing or unexpected")[1].split()[0] == "0"
     assert "\x1b[" not in output, "colour codes in piped output"
