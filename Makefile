@@ -5,6 +5,7 @@
 #   make test-long      run the other tests of CI: more jobs and brokers, the optional engines, large inputs
 #   make test-all       run both, and the exhaustive repetitions: all engines, bounds checks, benchmark scripts
 #   make test-fast      run the quick tests, which need no Java
+#   make wheel          build a Linux x86-64 wheel with compiled kernels in dist
 #   make upgrade-test   kill a job of each earlier release mid-batch and resume it on the present code
 #   make container-test build the image, and run the Compose file and the pod's containers on Docker or Podman
 #   make spark-versions run the DataFrame tests and a job with kills on each supported Spark, and on an older broker
@@ -46,7 +47,7 @@ COMPILE = $(BIN)/tocsin compile
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
 
-.PHONY: help cluster-test demo console setup test test-long test-all test-fast upgrade-test container-test spark-versions examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden golden-log docs site lock clean java
+.PHONY: help cluster-test demo console setup wheel test test-long test-all test-fast upgrade-test container-test spark-versions examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden golden-log docs site lock clean java
 
 help:
 	@sed -n 's/^#   //p' Makefile
@@ -72,6 +73,9 @@ test-all: setup
 
 test-fast: $(VENV)/.has-kernels
 	$(PYTEST) --fast $(ARGS)
+
+wheel: $(VENV)/.has-demo
+	@$(BIN)/python deploy/build_wheel.py $(ARGS)
 
 upgrade-test: setup
 	$(BIN)/pytest tests/upgrade/release_upgrade.py $(ARGS)

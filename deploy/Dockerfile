@@ -1,5 +1,5 @@
 # The job and the command line in one image: docker build -f deploy/Dockerfile -t tocsin:0.4.0 .
-FROM python:3.11.13-slim-bookworm
+FROM python:3.11.13-slim-bookworm AS dependencies
 
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends openjdk-17-jre-headless tini \
@@ -14,21 +14,26 @@ ARG EXTRAS="serve protobuf stem"
 RUN python requirements.py $EXTRAS > requirements.txt \
     && pip install --no-cache-dir -c requirements.lock -r requirements.txt
 
+# The wheel of "make wheel". Its kernels run on every x86-64 processor with AVX2.
+FROM dependencies AS wheel
 COPY README.md LICENSE ./
+COPY deploy/build_wheel.py deploy/
 COPY src src
 COPY schemas schemas
 COPY index index
 COPY stream stream
-RUN pip install --no-cache-dir --no-deps .
+RUN python deploy/build_wheel.py --or-plain
+
+FROM dependencies
+COPY --from=wheel /opt/tocsin/dist dist
+RUN pip install --no-cache-dir --no-deps dist/*.whl
 
 # Download Spark's Kafka connector now, so that the job starts without internet access.
 ENV TOCSIN_CACHE_DIR=/opt/tocsin/cache
 RUN python -c "from tocsin.stream.jvm.jars import connector_jars; connector_jars()"
 
-# The kernels go into the installation, where no volume hides them. Outside /opt/tocsin, the installed package is
-# imported and not the copy. Portable kernels run on every x86-64 processor with AVX2.
+# This compiles only if the wheel has no kernels, as on ARM. They go into the installation, where no volume hides them.
 WORKDIR /data
-ENV TOCSIN_PORTABLE=1
 RUN tocsin compile
 # Kernels for another processor are kept in the volume.
 ENV NUMBA_CACHE_DIR=/data/numba

@@ -53,8 +53,8 @@ def test_the_image_is_tagged_with_the_release() -> None:
 
 def test_the_image_is_built_on_a_pinned_one() -> None:
     bases = re.findall(r"^FROM (\S+)", DOCKERFILE, re.MULTILINE)
-    assert bases
-    assert all(PINNED.fullmatch(base) for base in bases)
+    (base,) = set(bases) - set(re.findall(r"^FROM \S+ AS (\S+)", DOCKERFILE, re.MULTILINE))
+    assert PINNED.fullmatch(base)
 
 
 @pytest.mark.parametrize("service", OWN)
@@ -110,7 +110,9 @@ def test_the_embedded_broker_and_the_container_are_the_same_kafka() -> None:
 
 def test_the_image_copies_files_that_exist_and_that_the_ignore_file_lets_through() -> None:
     allowed = {line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")}
-    copied = [name for line in re.findall(r"^COPY (.+)", DOCKERFILE, re.MULTILINE) for name in line.split()[:-1]]
+    copied = [
+        name for line in re.findall(r"^COPY (?!--from)(.+)", DOCKERFILE, re.MULTILINE) for name in line.split()[:-1]
+    ]
     assert copied
     for name in copied:
         assert (ROOT / name).exists(), name
@@ -124,9 +126,9 @@ def test_the_image_runs_the_job_by_default() -> None:
     assert 'CMD ["run"]' in DOCKERFILE
 
 
-def test_the_image_precompiles_the_kernels_into_the_installation() -> None:
-    """They are compiled by the installation's owner, outside the source directory, and not into a volume."""
-    order = ("WORKDIR /data", "ENV TOCSIN_PORTABLE=1", "RUN tocsin compile", "USER tocsin")
+def test_the_image_has_the_kernels_of_the_wheel_or_else_compiles_them_into_the_installation() -> None:
+    """They are compiled by the installation's owner, and not into a volume."""
+    order = ("RUN python deploy/build_wheel.py", "COPY --from=wheel", "RUN tocsin compile", "USER tocsin")
     places = [DOCKERFILE.index(f"\n{line}") for line in order]
     assert places == sorted(places)
     assert "ENV NUMBA_CACHE_DIR" not in DOCKERFILE[: places[2]]

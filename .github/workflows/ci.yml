@@ -1,4 +1,4 @@
-# Runs .ci/run on every change, and all tests once a week. This workflow passes actionlint, but has not run on GitHub.
+# Runs .ci/run and builds the wheel on every change, and runs all tests once a week. This workflow passes actionlint, but has not run on GitHub.
 name: CI
 
 on:
@@ -28,8 +28,6 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11"
-          cache: pip
-          cache-dependency-path: requirements.lock
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
@@ -42,3 +40,21 @@ jobs:
       - name: Run the exhaustive tests too
         if: github.event_name == 'schedule'
         run: PATH="$PATH:$PWD/build/seaweedfs/bin" make test-all
+
+  wheel:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - name: Build the wheel with compiled kernels
+        run: make wheel PYTHON=python3.11
+      - uses: actions/upload-artifact@v4
+        with:
+          name: wheel
+          path: dist/*.whl
+          if-no-files-found: error
