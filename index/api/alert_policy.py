@@ -2,7 +2,14 @@
 
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
-from typing import Any, TypedDict
+from importlib.util import find_spec
+from typing import TYPE_CHECKING, Any
+
+# On Python 3.11, Pydantic accepts only the backport, which it installs.
+if TYPE_CHECKING or find_spec("typing_extensions") is None:
+    from typing import TypedDict
+else:
+    from typing_extensions import TypedDict
 
 AlertPolicy = TypedDict(
     "AlertPolicy",
@@ -13,14 +20,14 @@ AlertPolicy = TypedDict(
         "within": str,
         "distinct": str,
         "sum": str,
-        "over": float | str | Decimal,
+        "over": int | float | str | Decimal,
         "keep_window": bool,
         "on_change": bool,
         "until": str,
         "for": str,  # a keyword, which rules out the class syntax
         "repeat": str,
         "changed": str,
-        "by": float | str,
+        "by": int | float | str,
         "silence": str,
         "expect": bool | Sequence[Mapping[str, Any]],
         "resolved": bool,
@@ -29,3 +36,6 @@ AlertPolicy = TypedDict(
     total=False,
 )
 """The options of an alert policy. ``docs/alerts.md`` defines them."""
+
+# By default Pydantic drops a misspelt option, which would change the policy.
+AlertPolicy.__pydantic_config__ = {"extra": "forbid"}  # type: ignore[attr-defined]

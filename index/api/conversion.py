@@ -74,12 +74,13 @@ def to_body_text(body: str | Mapping[str, Any] | msgspec.Raw) -> bytes:
     return to_subscription_text({"filter": body} if isinstance(body, str) else body)
 
 
-def warn_of_repeated_ids(ids: Sequence[str]) -> bool:
-    """Issue one warning if any id occurs twice, and return whether one does."""
+def warn_of_repeated_ids(ids: Sequence[str], warn: Callable[[str, str], object] | None = None) -> bool:
+    """Issue one warning if any id occurs twice, and return whether one does. ``warn`` gets the id and the message."""
     if is_repeated := len(set(ids)) < len(ids):
         first, *others = (id_ for id_, count in Counter(ids).items() if count > 1)
         also = f", as are {len(others):,} more" if others else ""
-        _warn(first, f"this id is repeated{also}, and only its last subscription is kept; give each its own id")
+        message = f"this id is repeated{also}, and only its last subscription is kept; give each its own id"
+        (warn or _warn)(first, message)
     return is_repeated
 
 

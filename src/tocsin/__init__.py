@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from tocsin.stream.client.async_client import AsyncClient
     from tocsin.stream.client.async_stream import AsyncStream
     from tocsin.stream.client.client import Client
-    from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay, WaitTimeout
+    from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay, UpdateReceipt, WaitTimeout
     from tocsin.stream.client.streams import Stream
     from tocsin.stream.counts.store import AlertCount, MatchCount
 
@@ -59,6 +59,7 @@ __all__ = [
     "Stream",
     "Subscription",
     "TocsinError",
+    "UpdateReceipt",
     "ValidationError",
     "WaitTimeout",
     "bind_filter",
@@ -96,6 +97,7 @@ _MODULES = {
     "Stream": "stream.client.streams",
     "Subscription": "index.api.results",
     "TocsinError": "schemas.errors",
+    "UpdateReceipt": "stream.client.results",
     "ValidationError": "schemas.errors",
     "WaitTimeout": "stream.client.results",
     "bind_filter": "schemas.filters.binding",

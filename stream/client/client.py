@@ -10,6 +10,8 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
+import msgspec
+
 from tocsin._compat.retirement import keep_names
 from tocsin.index.api.alert_policy import AlertPolicy
 from tocsin.index.api.conversion import EventInput, check_id_type
@@ -30,10 +32,10 @@ from tocsin.stream.client.kafka_gateway import KafkaGateway
 from tocsin.stream.client.notification_filter import NotificationFilter
 from tocsin.stream.client.reader import TopicReader
 from tocsin.stream.client.replacement import NewSet
-from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay
+from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay, UpdateReceipt
 from tocsin.stream.client.sender import Sender
 from tocsin.stream.client.streams import Stream, StreamOptions
-from tocsin.stream.client.subscription_inputs import to_new_set, warn_of_mistake
+from tocsin.stream.client.subscription_inputs import Mistakes, to_new_set
 from tocsin.stream.counts.store import AlertCount, MatchCount
 
 WAIT_SECONDS = 30.0
@@ -96,8 +98,10 @@ class Client(Closeable):
         scope: str | None = None,
         wait: bool = False,
         timeout: float = WAIT_SECONDS,
-    ) -> Receipt:
+    ) -> UpdateReceipt:
         """Add a subscription, or replace the one with this id. Events published afterwards are matched against it.
+
+        The result has the subscription's likely mistakes in ``warnings``.
 
         Parameters
         ----------
@@ -120,9 +124,10 @@ class Client(Closeable):
         encoding.require_json(self.settings.subscriptions.format)
         options = {"priority": priority, "mode": mode, "threshold": threshold, "labels": labels, "topic": topic}
         more = {"not_before": not_before, "not_after": not_after, "alert": alert, "paused": paused, "scope": scope}
-        value = encoding.subscription_value(filter, options | more)
-        encoding.check_subscription(id, value, self.settings, partial(warn_of_mistake, id))
-        return self._gateway.write(id.encode(), value, timeout if wait else None)
+        value, mistakes = encoding.subscription_value(filter, options | more), Mistakes()
+        encoding.check_subscription(id, value, self.settings, partial(mistakes.add, id))
+        at = self._gateway.write(id.encode(), value, timeout if wait else None)
+        return UpdateReceipt(at.topic, at.partition, at.offset, mistakes.by_id.get(id, ()))
 
     def unsubscribe(self, id: str, *, wait: bool = False, timeout: float = WAIT_SECONDS) -> Receipt:
         """Remove a subscription. An unknown id is not an error. ``wait`` and ``timeout`` are as in `subscribe`."""
@@ -168,10 +173,12 @@ class Client(Closeable):
             A concurrent replacement of some of the same ids has won.
         """
         encoding.require_json(self.settings.subscriptions.format)
-        new = subscriptions if isinstance(subscriptions, NewSet) else to_new_set(subscriptions, prefix, self.settings)
+        new, mistakes = subscriptions, Mistakes()
+        if not isinstance(new, NewSet):
+            new = to_new_set(new, prefix, self.settings, mistakes)
         if prefix not in (None, new.prefix):
             raise ValueError(f"the set was built for the prefix {new.prefix!r:.80}, not for {prefix!r:.80}")
-        return self._gateway.replace(new, timeout if wait else None)
+        return msgspec.structs.replace(self._gateway.replace(new, timeout if wait else None), warnings=mistakes.by_id)
 
     def get(self, id: str) -> Subscription | None:
         """Return the subscription that the job has accepted for an id, with its filter in canonical form, or None."""

@@ -23,6 +23,25 @@ class Receipt(msgspec.Struct, JsonResult, frozen=True):
         return f"{self.topic}, partition {self.partition}, offset {self.offset}"
 
 
+class UpdateReceipt(Receipt, frozen=True, omit_defaults=True):
+    """Where the brokers stored a subscription, and its likely mistakes. It equals the `Receipt` of that position."""
+
+    warnings: tuple[str, ...] = ()
+
+    def __eq__(self, other: object) -> bool:
+        return _position(self) == _position(other) if isinstance(other, Receipt) else NotImplemented
+
+    def __ne__(self, other: object) -> bool:  # msgspec's own compares all fields
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(_position(self))
+
+
+def _position(receipt: Receipt) -> Receipt:
+    return Receipt(receipt.topic, receipt.partition, receipt.offset)
+
+
 class DeadLetter(msgspec.Struct, JsonResult, frozen=True):
     """A record that the job rejected.
 
@@ -70,13 +89,32 @@ class Replay(msgspec.Struct, JsonResult, frozen=True):
     skipped: list[tuple[DeadLetter, str]]
 
 
-class Replacement(msgspec.Struct, JsonResult, frozen=True):
+class Replacement(msgspec.Struct, JsonResult, frozen=True, omit_defaults=True):
     """The number of subscriptions that a replacement added, changed, removed and left as they were.
 
     An id that the job has only rejected counts as absent, if the client can read the state topic.
+
+    Attributes
+    ----------
+    warnings
+        The likely mistakes in the new subscriptions, by id. Comparisons ignore them.
     """
 
     added: int
     changed: int
     removed: int
     unchanged: int
+    warnings: dict[str, tuple[str, ...]] = {}
+
+    def __eq__(self, other: object) -> bool:
+        return _counts(self) == _counts(other) if isinstance(other, Replacement) else NotImplemented
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(_counts(self))
+
+
+def _counts(replacement: Replacement) -> tuple[int, ...]:
+    return replacement.added, replacement.changed, replacement.removed, replacement.unchanged

@@ -19,8 +19,25 @@ from tocsin.stream.client.replacement import NewSet
 from tocsin.stream.config.settings import Settings
 
 
+class Mistakes:
+    """Collects the warnings of one call in ``by_id``, and issues each as a Python warning too."""
+
+    def __init__(self) -> None:
+        self.by_id: dict[str, tuple[str, ...]] = {}
+
+    def add(self, id_: str, message: str) -> None:
+        """Report a likely mistake in a subscription that is valid."""
+        from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning
+
+        self.by_id[id_] = (*self.by_id.get(id_, ()), message)
+        warnings.warn(f"subscription {id_!r:.80}: {message}", AmbiguousQueryWarning, stacklevel=1)
+
+
 def to_new_set(
-    given: Iterable[Subscription | tuple[str, Body]] | Mapping[str, Body], prefix: str | None, settings: Settings
+    given: Iterable[Subscription | tuple[str, Body]] | Mapping[str, Body],
+    prefix: str | None,
+    settings: Settings,
+    mistakes: Mistakes,
 ) -> NewSet:
     """Return the set, or raise a `ValidationError` that names the first invalid id."""
     new, ids = NewSet(settings, prefix), []
@@ -28,18 +45,11 @@ def to_new_set(
         ids.append(id_)
         try:
             value = encoding.subscription_value(body, {})
-            new.add(encoding.check_subscription(id_, value, settings, partial(warn_of_mistake, id_)), value)
+            new.add(encoding.check_subscription(id_, value, settings, partial(mistakes.add, id_)), value)
         except ValidationError as error:
             raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
-    warn_of_repeated_ids(ids)
+    warn_of_repeated_ids(ids, mistakes.add)
     return new
-
-
-def warn_of_mistake(id_: str, message: str) -> None:
-    """Issue a warning about a subscription that is valid."""
-    from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning
-
-    warnings.warn(f"subscription {id_!r:.80}: {message}", AmbiguousQueryWarning, stacklevel=1)
 
 
 def _as_pair(given: Subscription | tuple[str, Body]) -> tuple[str, Body]:

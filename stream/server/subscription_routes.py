@@ -10,10 +10,9 @@ from fastapi import APIRouter, Query, Response
 from starlette.convertors import PathConvertor, register_url_convertor
 
 from tocsin.index.api.results import Subscription
-from tocsin.index.lint.analysis import lint_subscription
 from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
 from tocsin.schemas.errors import TocsinError, ValidationError
-from tocsin.stream.client.results import Receipt
+from tocsin.stream.client.results import Receipt, UpdateReceipt
 from tocsin.stream.counts.store import alert_counts, match_counts
 from tocsin.stream.server.backend import Backend, BackendParameter
 from tocsin.stream.server.policy_schema import AlertPolicy
@@ -47,12 +46,6 @@ class SubscriptionUpdate(SubscriptionRecord, kw_only=True):
 
     id: str | None = None
     activity: Any = None
-
-
-class UpdateReceipt(Receipt, frozen=True, omit_defaults=True):
-    """Where the brokers stored a subscription, and its likely mistakes if it has any."""
-
-    warnings: tuple[str, ...] = ()
 
 
 class SubscriptionPatch(msgspec.Struct, forbid_unknown_fields=True):
@@ -133,10 +126,7 @@ def put_subscription(
     backend: BackendParameter, id: str, body: Body, wait: Wait = True, timeout: Timeout = 30
 ) -> Response:
     """Add a subscription, or replace the one with this id. Returns the record's position in the topic."""
-    record, warnings = _record_of(id, body), list[str]()
-    receipt = backend.client.subscribe(id, record, wait=wait, timeout=timeout)
-    lint_subscription(id, record, backend.settings.limits, warnings.append)
-    return json_response(UpdateReceipt(receipt.topic, receipt.partition, receipt.offset, tuple(warnings)))
+    return json_response(backend.client.subscribe(id, _record_of(id, body), wait=wait, timeout=timeout))
 
 
 @router.patch("/subscription", name="patch_subscription_by_query", **SCHEMAS.route(Receipt, SubscriptionPatch))

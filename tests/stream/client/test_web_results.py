@@ -6,6 +6,7 @@ import subprocess
 import sys
 
 import msgspec
+import pydantic
 import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
@@ -54,6 +55,17 @@ def test_every_result_is_returned_as_json_with_and_without_a_return_type(results
 
 def test_the_type_of_a_policy_has_every_option():
     assert tocsin.AlertPolicy.__optional_keys__ == set(AlertPolicy.__struct_encode_fields__)
+
+
+def test_a_pydantic_model_validates_a_policy_without_changing_it():
+    class Request(pydantic.BaseModel):
+        alert: tocsin.AlertPolicy
+
+    policy = {"per": ["card"], "sum": "amount", "over": 2**53 + 1, "within": "1h"}
+    assert Request(alert=policy).alert == Request.model_validate_json(json.dumps({"alert": policy})).alert == policy
+    assert "for" in Request.model_json_schema()["$defs"]["AlertPolicy"]["properties"]
+    with pytest.raises(pydantic.ValidationError, match="cooldwn"):
+        Request(alert={"cooldwn": "1m"})
 
 
 def test_the_version_is_that_of_the_distribution():
