@@ -20,6 +20,7 @@ from tocsin.index.loading.loader import Loader
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas import records
 from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.validation.interruptions import raise_if_interrupted
 
 ROWS_AT_ONCE: Final = 2**17
 """This many subscriptions are held as JSON text and as columns of Python objects at a time."""
@@ -50,7 +51,8 @@ class SubscriptionBatch:
             ids, texts = list[str](), list[bytes]()
             try:
                 unreadable = _encode_all(islice(remaining, ROWS_AT_ONCE), ids, texts)
-            except Exception:
+            except Exception as error:
+                raise_if_interrupted(error)
                 batch._add(ids, texts, None, validate)  # the error of an earlier subscription has precedence
                 raise
             batch._add(ids, texts, loader, validate)

@@ -31,6 +31,7 @@ from tocsin.index.loading.splitting import Family, group_rows, split_records
 from tocsin.index.loading.stamping import Stamp, Variable
 from tocsin.index.loading.tracing import Template, trace
 from tocsin.index.segments.batch import is_compiling
+from tocsin.index.segments.building import raise_if_external
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.filters.number_warnings import may_have_number_mistakes
@@ -108,9 +109,8 @@ class Loader:
                     continue
                 try:
                     yield from self._bind_family(family, attempt, pending, ids, records)
-                except (MemoryError, OSError):
-                    raise
-                except Exception:  # a bug must not stop the load, and the single route names the record that has one
+                except Exception as error:  # a bug must not stop the load, and the single route names its record
+                    raise_if_external(error)
                     _log.debug("the records of a shape are decoded alone", exc_info=True)
 
     def _bind_family(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import cast
@@ -12,7 +11,7 @@ from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine
 from tocsin.index.contract.form import CompilingEngine
 from tocsin.index.segments.batch import Batch
-from tocsin.index.segments.building import BuildOptions
+from tocsin.index.segments.building import BuildOptions, try_compile
 from tocsin.index.segments.segment import split_by_policy
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions, id_order
 from tocsin.schemas.records import Subscription
@@ -41,6 +40,4 @@ def _compile_table(engine: Engine, subscriptions: Sequence[Subscription], option
     table = StoredSubscriptions.of(options.track(subscriptions, 0))
     table = replace(table, bodies=ByteRows.of(table.bodies.to_list()))  # all are compressed in their final order
     advance = options.advance and partial(options.advance, 0)
-    with suppress(Exception):  # without a form, the build of the segment compiles them again and finds the culprit
-        return replace(table, form=Batch.of(subscriptions).compile(cast(CompilingEngine, engine), advance))
-    return table
+    return replace(table, form=try_compile(cast(CompilingEngine, engine), Batch.of(subscriptions), advance))

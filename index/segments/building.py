@@ -6,7 +6,7 @@
 | A subscription that is in effect | It is evaluated directly |
 | A combination of subscriptions only | They are indexed in separate groups |
 | Every subscription | `EngineFailure` |
-| A lack of disk space or memory | The original error |
+| A lack of disk space or memory, or a signal handler's exception | The original error |
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from tocsin.schemas.codecs.wire_subscription import run_end_subscription
 from tocsin.schemas.errors import TocsinError, ValidationError, first_line
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
+from tocsin.schemas.validation.interruptions import raise_if_interrupted
 
 _PROBES = ("a = 1", "a > 1")
 """Every engine supports one of these filters."""
@@ -142,13 +143,12 @@ def _find_ids(subscriptions: Sequence[Subscription], ids: Collection[str]) -> li
     return [ordinal for ordinal, subscription in enumerate(subscriptions) if subscription.id in ids]
 
 
-def try_compile(engine: CompilingEngine, batch: Batch) -> Form | None:
+def try_compile(engine: CompilingEngine, batch: Batch, advance: Callable[[], None] | None = None) -> Form | None:
     """Give a batch its form and return it, or return None if the engine fails. `build` then finds the cause."""
     try:
-        return batch.compile(engine)
+        return batch.compile(engine, advance)
     except Exception as error:
-        if _is_host_error(error):
-            raise
+        raise_if_external(error)
         return None
 
 
@@ -168,8 +168,7 @@ def check_engine_works(engine: Engine) -> None:
     try:
         engine.build([next(probe for probe in probes if _supports(engine, probe))])
     except Exception as error:
-        if _is_host_error(error):
-            raise
+        raise_if_external(error)
         raise EngineFailure(
             f"the engine {engine.name!r} cannot build any subscription ({_describe(error)}); none was rejected; check "
             "the installation with 'tocsin compile', and try again"
@@ -201,8 +200,7 @@ class _Bisection:
                 return self._engine.build(chosen, statistics)
             return self._engine.build(chosen)
         except Exception as error:
-            if _is_host_error(error):
-                raise
+            raise_if_external(error)
             # The exception is not kept, because its traceback holds the memory of the build.
             self._refusal = ValidationError(*error.args) if type(error) is ValidationError else None
             self.last_cause = _describe(error)
@@ -273,6 +271,16 @@ def _supports(engine: Engine, subscription: Subscription) -> bool:
     except ValidationError:
         return False
     return True
+
+
+def raise_if_external(error: Exception) -> None:
+    """Raise an error again if it comes from the host or a signal handler, so that no fallback hides it."""
+    raise_if_interrupted(error)
+    if _is_host_error(error):
+        try:
+            raise error
+        finally:
+            del error  # a cycle through this frame would keep the memory of the build
 
 
 def _is_host_error(error: BaseException | None) -> bool:

@@ -21,6 +21,7 @@ from tocsin.schemas.codecs.registry.lookup import Registry as Registry
 from tocsin.schemas.codecs.registry.lookup import RegistryUnavailable as RegistryUnavailable
 from tocsin.schemas.codecs.registry.lookup import SchemaCache, SchemaId
 from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.validation.interruptions import raise_if_interrupted
 
 
 class AvroReader:
@@ -63,6 +64,7 @@ class AvroReader:
             code = "event.too_deep" if kind == "event" else "expression.too_deep"
             raise ValidationError(code, f"the {kind} is nested too deeply; flatten it") from None
         except Exception as error:  # the reader propagates the exceptions of the types it builds
+            raise_if_interrupted(error)
             raise ValidationError(
                 f"{kind}.avro",
                 f"the {kind} cannot be decoded with {describe_schema(self.name)}: {type(error).__name__} {error}; "
@@ -145,6 +147,7 @@ def reader_of(schema: str | dict[str, Any] | list[Any], convert: bool = False) -
         parsed = load_schema(schema) if isinstance(schema, str) else schema
         return EventReader(normalize_schema(parsed)) if convert else AvroReader(parsed)
     except Exception as error:  # fastavro raises several exception types for invalid schemas
+        raise_if_interrupted(error)
         raise TocsinError(f"invalid Avro schema: {error}; provide a valid .avsc file") from error
 
 

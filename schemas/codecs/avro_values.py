@@ -32,6 +32,7 @@ from tocsin.schemas.codecs.scalars import (
 )
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions.structure import DecimalRecord, TwoValues
+from tocsin.schemas.validation.interruptions import raise_if_interrupted
 from tocsin.schemas.values import Value
 
 Schema = dict[str, Any]
@@ -85,7 +86,8 @@ def _big_decimal(
     """Convert a big-decimal, whose bytes are themselves Avro: the unscaled value and the scale."""
     try:
         parts: Any = schemaless_reader(BytesIO(raw), _BIG_DECIMAL, None)
-    except Exception:  # fastavro raises several exception types for malformed input
+    except Exception as error:  # fastavro raises several exception types for malformed input
+        raise_if_interrupted(error)
         return convert_invalid(raw)
     return convert(parts["digits"], parts["scale"])
 

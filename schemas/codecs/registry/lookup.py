@@ -8,6 +8,7 @@ from typing import Any, Generic, Protocol, TypeVar
 from uuid import UUID
 
 from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.validation.interruptions import raise_if_interrupted
 
 Parsed = TypeVar("Parsed")
 
@@ -113,6 +114,7 @@ class SchemaCache(Generic[Parsed]):
         try:
             return self._parse(schema.schema_str, references)
         except Exception as error:  # the parsers raise many exception types
+            raise_if_interrupted(error)
             raise _invalid(schema_id, f"{error!s:.300}") from None
 
     def _add_references(self, schema_id: SchemaId, schema: Any, texts: dict[str, str]) -> None:
@@ -129,6 +131,7 @@ class SchemaCache(Generic[Parsed]):
         try:
             return method(*args, **options, **self._options)
         except Exception as error:  # the exception types depend on the HTTP library
+            raise_if_interrupted(error)
             if is_not_found(error):
                 raise _unknown(schema_id) from None
             raise unavailable_error(error, f"schema {schema_id}") from error

@@ -7,6 +7,8 @@ from typing import Any, Final, NamedTuple
 from sigma.exceptions import SigmaTitleError
 from sigma.rule import SigmaRule, SigmaRuleBase
 
+from tocsin.schemas.validation.interruptions import raise_if_interrupted
+
 DESCRIPTIVE_FIELDS: Final = frozenset(
     (
         *("id", "title", "taxonomy", "related", "level", "status", "tags", "date", "modified", "fields"),
@@ -81,7 +83,8 @@ def read_labels(rule: SigmaRuleBase) -> dict[str, str]:
 def _find_flaw(fields: dict[str, Any]) -> str | None:
     try:
         _, errors = SigmaRule.from_dict_common_params({"title": "", **fields}, collect_errors=True)
-    except Exception:  # pySigma does not check all types
+    except Exception as error:  # pySigma does not check all types
+        raise_if_interrupted(error)
         return "its value has the wrong type"
     return f"{' '.join(str(errors[0]).split()):.200}" if errors else None
 
