@@ -9,18 +9,15 @@ which Amazon S3, Google Cloud Storage, Azure and most compatible stores support.
 from __future__ import annotations
 
 import contextlib
-import re
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import timedelta
 from functools import partial
 from itertools import chain, islice
 from typing import TypeVar
-from urllib.request import getproxies_environment
 
 import numpy as np
 import numpy.typing as npt
-from obstore.exceptions import AlreadyExistsError, BaseError, GenericError
 from obstore.store import ObjectStore, from_url
 
 from tocsin.index.storage import failpoints, local_files
@@ -28,15 +25,16 @@ from tocsin.index.storage.damaged_file import DamagedFile
 from tocsin.index.storage.local_copies import ABANDONED_SECONDS, LocalCopies
 from tocsin.index.storage.local_files import Bytes, Check, FileStatus
 from tocsin.index.storage.outages import StoreUnavailable, Wait, retry
+from tocsin.index.storage.remote_errors import StoreTimeout, requesting, translate_errors
 from tocsin.index.storage.remote_path import TOUCHED, RemotePath
-from tocsin.schemas.errors import TocsinError, first_line
+from tocsin.schemas.errors import TocsinError
 
 __all__ = ["ABANDONED_SECONDS", "SLICE", "RemoteFiles"]
 
 T = TypeVar("T")
 
 SLICE = 8 * 2**20
-"""Bytes uploaded or downloaded at a time. S3 requires multipart chunks of at least 5 MiB."""
+"""Bytes downloaded at a time, and the most that is uploaded in one request."""
 
 CREATE_ATTEMPTS = 5
 """Attempts at a conditional write that conflicts although the object is absent."""
@@ -47,8 +45,11 @@ CLIENT_RETRIES, CLIENT_RETRY_SECONDS = 3, 10.0
 FRESH_SECONDS, FRESH_OBJECTS = 60.0, 1000
 """A process remembers for this long that it has written an object, and at most this many objects."""
 
-_REFUSAL = re.compile(r"status code: (?!408|429)[34]\d\d|code: AccessDenied|builder error| redirect")
-"""Matches the client's errors that no retry can cure. It has no types for them."""
+PART, PARTS_AT_ONCE = 5 * 2**20, 12
+"""S3's smallest part of an upload, and how many are sent at once. They share the link, but each has only 30 s."""
+
+SLOW_SECONDS = 600.0
+"""After an upload has timed out, a process sends one part at a time for this long."""
 
 
 class RemoteFiles:
@@ -60,31 +61,34 @@ class RemoteFiles:
     """
 
     def __init__(self, root: str) -> None:
-        with _translate_errors(root):
+        with translate_errors(root):
             self._store: ObjectStore = from_url(
                 root,
                 retry_config={"max_retries": CLIENT_RETRIES, "retry_timeout": timedelta(seconds=CLIENT_RETRY_SECONDS)},
             )
         self._copies = LocalCopies(root, lambda folder: self.ages(folder, ""))
         self._written_at: dict[RemotePath, float] = {}
+        self._slow_until = 0.0
 
     def make_folder(self, path: RemotePath) -> None:
         """Do nothing, because an object store has no folders."""
 
     def write_new(self, path: RemotePath, chunks: Iterable[Bytes]) -> None:
-        """Write an object. Less than `SLICE` bytes take one request."""
+        """Write an object. Up to `SLICE` bytes take one request, unless the link has proved to be slow."""
         repeatable = list(chunks) if isinstance(chunks, Iterator) else chunks
 
         def upload() -> None:
-            slices = _slices(repeatable)
-            first = list(islice(slices, 2))
-            if len(first) < 2:
-                self._store.put(path.key, b"".join(first), use_multipart=False)
-            else:
-                self._store.put(path.key, chain(first, slices))
+            if time.monotonic() >= self._slow_until:
+                try:
+                    return self._put(path, repeatable, SLICE, PARTS_AT_ONCE)
+                except StoreTimeout:
+                    if sum(map(len, repeatable)) <= PART:  # it cannot be sent in smaller requests
+                        raise
+                    self._slow_until = time.monotonic() + SLOW_SECONDS
+            return self._put(path, repeatable, PART, 1)
 
         with failpoints.around("put", path):
-            _request(path, upload)
+            retry(upload)
 
     def write_mappable(self, path: RemotePath, chunks: Sequence[Bytes]) -> None:
         """Write an object, and keep a copy if it is small. A large one may belong to another host's shard."""
@@ -112,7 +116,7 @@ class RemoteFiles:
         with Wait() as wait:
             while True:
                 try:
-                    with _translate_errors(path), failpoints.around("link", path):
+                    with requesting(path), failpoints.around("link", path):
                         self._store.put(path.key, content, mode="create")
                     return True
                 except FileExistsError:
@@ -120,7 +124,7 @@ class RemoteFiles:
                 except StoreUnavailable as error:
                     wait.record_failure(error)
                 try:
-                    with contextlib.suppress(DamagedFile), _translate_errors(path):
+                    with contextlib.suppress(DamagedFile), requesting(path):
                         return self._get(path) == content
                 except StoreUnavailable as error:
                     wait.record_failure(error)
@@ -141,7 +145,7 @@ class RemoteFiles:
         with Wait() as wait:
             while done != size:
                 try:
-                    with _translate_errors(path):
+                    with requesting(path):
                         found = self._store.get(path.key, options={"range": {"offset": done}} if done else None)
                         size = found.meta["size"]
                         for part in map(bytes, found.stream(min_chunk_size=SLICE)):
@@ -225,6 +229,15 @@ class RemoteFiles:
         except DamagedFile:
             return 0
 
+    def _put(self, path: RemotePath, chunks: Iterable[Bytes], slice_bytes: int, parts_at_once: int) -> None:
+        slices = _slices(chunks, slice_bytes)
+        first = list(islice(slices, 2))
+        with requesting(path):
+            if len(first) < 2:
+                self._store.put(path.key, b"".join(first), use_multipart=False)
+            else:
+                self._store.put(path.key, chain(first, slices), chunk_size=PART, max_concurrency=parts_at_once)
+
     def _get(self, path: RemotePath) -> bytes:
         return bytes(self._store.get(path.key).bytes())
 
@@ -247,45 +260,23 @@ def _request(path: RemotePath, send: Callable[[], T]) -> T:
     """Send an idempotent request until the store answers, and translate its errors."""
 
     def attempt() -> T:
-        with _translate_errors(path):
+        with requesting(path):
             return send()
 
     return retry(attempt)
 
 
-def _slices(chunks: Iterable[Bytes]) -> Iterator[bytes]:
-    """Regroup the chunks into pieces of at least `SLICE` bytes and less than twice that. The last may be smaller."""
+def _slices(chunks: Iterable[Bytes], size: int) -> Iterator[bytes]:
+    """Regroup the chunks into pieces of ``size`` bytes. The last may be smaller."""
     waiting = bytearray()
     for chunk in chunks:
         view = memoryview(chunk)
-        for start in range(0, len(view), SLICE):
-            waiting += view[start : start + SLICE]
-            if len(waiting) >= SLICE:
+        while view:
+            taken = size - len(waiting)
+            waiting += view[:taken]
+            view = view[taken:]
+            if len(waiting) == size:
                 yield bytes(waiting)
                 waiting.clear()
     if waiting:
         yield bytes(waiting)
-
-
-@contextlib.contextmanager
-def _translate_errors(path: RemotePath | str) -> Iterator[None]:
-    """Translate the client's errors to `DamagedFile`, FileExistsError, `StoreUnavailable` or `TocsinError`."""
-    try:
-        yield
-    except FileNotFoundError:
-        raise DamagedFile(path, "no such object", "the object") from None
-    except AlreadyExistsError:
-        raise FileExistsError from None
-    except (BaseError, ValueError) as error:  # a malformed URL raises ValueError
-        cause = first_line(error).partition(": <?xml")[0]
-        is_transient = isinstance(error, GenericError) and not _REFUSAL.search(cause)
-        raise (StoreUnavailable if is_transient else TocsinError)(
-            f"{path} can't be reached: {cause}. Check that the URL is correct, that the store is running, and that the "
-            f"credentials in the environment (such as AWS_ACCESS_KEY_ID) allow reading and writing.{_proxy_advice()}"
-        ) from error
-
-
-def _proxy_advice() -> str:
-    """Return a sentence about the proxy variables that the client obeys, if any is set."""
-    names = [f"{scheme}_proxy" for scheme in ("http", "https", "all") if scheme in getproxies_environment()]
-    return f" To bypass the proxy in {' and '.join(names)}, add the store's host to no_proxy." if names else ""

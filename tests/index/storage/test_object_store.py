@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import itertools
+import multiprocessing
 import os
 import shutil
 import subprocess
 import sys
+import threading
 import time
 import uuid
 from collections import Counter
@@ -14,6 +16,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -23,6 +26,8 @@ pytest.importorskip("obstore")
 from tests.index.indexing.test_state_machine import IndexDirectoryMachine
 from tests.support.index.object_server import ObjectServer, object_server
 from tests.support.index.oracle_engine import OracleEngine
+from tests.support.index.store_gateway import Gateway
+from tocsin import Matcher
 from tocsin.index.block.engine import BlockEngine
 from tocsin.index.indexing.garbage import collect
 from tocsin.index.indexing.merge import merge
@@ -37,7 +42,7 @@ from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.index.storage.files import DamagedFile
 from tocsin.index.storage.local_copies import ABANDONED_SECONDS
-from tocsin.index.storage.remote_files import SLICE, RemoteFiles
+from tocsin.index.storage.remote_files import PART, SLICE, RemoteFiles
 from tocsin.index.storage.remote_path import RemotePath
 from tocsin.index.tools.inspection import find_damage
 from tocsin.schemas.errors import TocsinError
@@ -381,3 +386,39 @@ def test_indexing_tasks_report_their_progress_through_the_store(monkeypatch):
     assert len(transfer_files.names(folder, "")) == 2
     spool.clear(folder)
     assert task_progress.read_work(folder) == task_progress.Work()
+
+
+def test_an_upload_that_the_store_times_out_is_repeated_one_part_at_a_time(server, monkeypatch):
+    body = b'<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>RequestTimeout</Code></Error>'
+    answers = [b"HTTP/1.0 400 Bad Request\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)]
+    path, content = RemotePath.of(new_url()) / "large.seg", os.urandom(2 * PART + 1)
+    with Gateway(server.endpoint) as gateway:
+        threading.Thread(target=gateway.serve_forever, args=(0.01,), daemon=True).start()
+        gateway.before = lambda request: request == "PUT .seg" and answers and answers.pop()
+        monkeypatch.setenv("AWS_ENDPOINT_URL", gateway.environment["AWS_ENDPOINT_URL"])
+        store = RemoteFiles(path.root)
+        store._store = mock.Mock(wraps=store._store)
+        store.write_new(path, [content])
+        assert store.read(path) == content
+        gateway.shutdown()
+    assert [call.kwargs["max_concurrency"] for call in store._store.put.mock_calls] == [12, 1]
+
+
+def test_a_forked_child_matches_but_gets_an_error_instead_of_waiting_for_the_store():
+    url, saved = new_url(), Matcher()
+    saved.add("s", "a = 1")
+    saved.save(url)
+    opened = Matcher.open(url)
+
+    def child():
+        assert [match.id for match in opened.match({"a": 1})] == ["s"]
+        for use_store in (opened.refresh, lambda: Matcher.open(new_url()), lambda: saved.save(url)):
+            with pytest.raises(TocsinError, match=r"forked .* Open the index only after the fork"):
+                use_store()
+
+    process = multiprocessing.get_context("fork").Process(target=child)
+    process.start()
+    process.join(60)
+    process.kill()
+    assert process.exitcode == 0
+    opened.refresh()

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import re
+import socket
 
 import pytest
 from obstore.exceptions import GenericError
 
-from tocsin.index.storage.remote_files import RemoteFiles, _translate_errors
+from tests.support.index.object_server import ObjectServer
+from tocsin.index.storage.remote_errors import StoreTimeout, translate_errors
+from tocsin.index.storage.remote_files import RemoteFiles
+from tocsin.index.storage.remote_path import RemotePath
 from tocsin.schemas.errors import TocsinError, first_line
 
 
@@ -23,7 +27,7 @@ from tocsin.schemas.errors import TocsinError, first_line
 def test_the_message_has_the_first_line_or_the_type_of_the_error(error: GenericError, cause: str) -> None:
     with (
         pytest.raises(TocsinError, match=rf"^s3://bucket/index can't be reached: {cause}\. Check"),
-        _translate_errors("s3://bucket/index"),
+        translate_errors("s3://bucket/index"),
     ):
         raise error
 
@@ -39,3 +43,14 @@ def test_a_malformed_url_gives_the_same_message(address: str) -> None:
 def test_first_line_skips_empty_lines() -> None:
     assert first_line(ValueError("\n\n  one \ntwo")) == "one "
     assert first_line(KeyError()) == "KeyError"
+
+
+def test_a_store_that_stays_silent_is_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tocsin.index.storage.remote_files.CLIENT_RETRIES", 0)
+    monkeypatch.setattr("tocsin.index.storage.outages.BRIEF_SECONDS", 0)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        environment = ObjectServer(f"http://127.0.0.1:{silent.getsockname()[1]}").environment
+        for name, value in (environment | {"AWS_TIMEOUT": "50ms"}).items():
+            monkeypatch.setenv(name, value)
+        with pytest.raises(StoreTimeout, match="can't be reached in time"):
+            RemoteFiles("s3://bucket").write_new(RemotePath.of("s3://bucket") / "file", [b""])

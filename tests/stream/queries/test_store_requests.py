@@ -37,7 +37,8 @@ from tocsin.index.storage import files, outages, transfer_files
 from tocsin.index.storage.cache_folder import CACHE_VARIABLE
 from tocsin.index.storage.directory import IndexDirectory
 from tocsin.index.storage.journal import Journal
-from tocsin.index.storage.remote_files import SLICE, RemoteFiles, _translate_errors
+from tocsin.index.storage.remote_errors import translate_errors
+from tocsin.index.storage.remote_files import SLICE, RemoteFiles
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.expression import In
 from tocsin.schemas.records import Subscription
@@ -406,6 +407,6 @@ def test_an_outage_is_retried_whatever_the_address_says(gateway):
 def test_a_denied_deletion_is_not_retried():
     """S3 answers a bulk deletion with the status 200, and lists the keys that it has refused."""
     cause = "Generic S3 error: DeleteObjects request failed for key a/b.seg: Access Denied (code: AccessDenied)"
-    with pytest.raises(TocsinError, match="credentials") as raised, _translate_errors("s3://bucket/a"):
+    with pytest.raises(TocsinError, match="credentials") as raised, translate_errors("s3://bucket/a"):
         raise GenericError(cause)
     assert not isinstance(raised.value, outages.StoreUnavailable)

@@ -23,7 +23,8 @@ class Gateway(ThreadingHTTPServer):
     Attributes
     ----------
     before
-        Called with a request's description. If it returns True, the connection is closed instead.
+        Called with a request's description. If it returns True, the connection is closed instead. If it returns
+        bytes, they are the response.
     sent_bytes
         Called with the description and the response's length. Returns how many bytes of the response to pass on.
     """
@@ -55,7 +56,8 @@ class _Handler(BaseHTTPRequestHandler):
         gateway, request = self.server, self.describe()
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         gateway.requests.append(request)
-        if gateway.before(request):
+        if answer := gateway.before(request):
+            self.wfile.write(answer if isinstance(answer, bytes) else b"")
             return
         with closing(http.client.HTTPConnection(gateway.target)) as store:
             store.request(self.command, self.path, body, dict(self.headers))
