@@ -15,7 +15,7 @@ from tocsin.stream.client.connection import ACKNOWLEDGE_SECONDS, Connection
 from tocsin.stream.common import deadline
 from tocsin.stream.common.wording import format_count
 from tocsin.stream.config.settings import Settings
-from tocsin.stream.kafka.errors import SIZE_REMEDY, as_acl_error
+from tocsin.stream.kafka.errors import COMPRESSION_ERRORS, COMPRESSION_REMEDY, SIZE_REMEDY, as_acl_error
 
 BROKER_LIMIT = 2**20
 """About the default of a topic's ``max.message.bytes``."""
@@ -153,4 +153,6 @@ class Sender:
             )
         denied = as_acl_error(self._connection.settings, error, "Write", self.topic)
         remedy = f"; {SIZE_REMEDY}" if error.code() == KafkaError.MSG_SIZE_TOO_LARGE else ""
+        if error.code() in COMPRESSION_ERRORS:
+            remedy = f"; {COMPRESSION_REMEDY}"
         return TocsinError(f"cannot deliver a record to {self.topic}: {denied or error.str()}{remedy}")

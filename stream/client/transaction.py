@@ -18,7 +18,7 @@ from tocsin.stream.common import deadline
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.dead_letter_record import Headers
-from tocsin.stream.kafka.errors import SIZE_REMEDY, as_acl_error
+from tocsin.stream.kafka.errors import COMPRESSION_ERRORS, COMPRESSION_REMEDY, SIZE_REMEDY, as_acl_error
 from tocsin.stream.kafka.producer import Producer
 
 ATTEMPTS = 3
@@ -156,6 +156,8 @@ class Transactions:
             cause = f"another {self._purpose} has started, or it took longer than job.transaction_timeout_ms; try again"
         elif error.code() == KafkaError.MSG_SIZE_TOO_LARGE:
             cause = f"a subscription is too large for a Kafka record; {SIZE_REMEDY}"
+        elif error.code() in COMPRESSION_ERRORS:
+            cause = f"{error.str()}; {COMPRESSION_REMEDY}"
         outcome = "may or may not have been committed" if in_doubt else "failed and changed nothing"
         return (Fenced if is_fenced else TocsinError)(f"the {self._purpose} {outcome}: {cause}")
 

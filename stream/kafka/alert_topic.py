@@ -9,6 +9,7 @@ from tocsin.stream.config.query_names import ALERTS, alert_topic_of, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.acls import check_group_acl, check_topic_acl
+from tocsin.stream.kafka.errors import AUTHORIZATION_ERRORS
 from tocsin.stream.kafka.topic_identity import TopicIdentity, fetch_identity
 from tocsin.stream.kafka.topics import ensure_alert_topic
 
@@ -35,7 +36,7 @@ def delete_records(settings: Settings, below: int) -> None:
     Raises
     ------
     TocsinError
-        The request failed, usually for lack of the permission Delete.
+        The request failed, usually for lack of the permission Delete. Some services do not offer it.
     """
     place = TopicPartition(alert_topic_of(settings), 0, below)
     request = clients.admin(settings)
@@ -43,7 +44,10 @@ def delete_records(settings: Settings, below: int) -> None:
         for answer in request.delete_records([place], request_timeout=clients.REQUEST_SECONDS).values():
             answer.result()
     except KafkaException as error:
+        remedy = "the job needs the permission Delete on that topic"
+        if error.args[0].code() not in AUTHORIZATION_ERRORS:
+            remedy = "alerts are not affected, but if this service never deletes records on request, watch its size"
         raise TocsinError(
             f"cannot delete the obsolete records of {place.topic}, which therefore keeps growing "
-            f"({error.args[0].str()}); the job needs the permission Delete on that topic"
+            f"({error.args[0].str()}); {remedy}"
         ) from error

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 import uuid
 from typing import Any
 
@@ -17,6 +18,8 @@ REQUEST_SECONDS = 10.0
 """Timeout of one request. A silent broker delays a client this long before it turns to the broker's replacement."""
 
 JAVA_PARTITIONER = "murmur2_random"
+
+_EVENT_HUBS = re.compile(r"\.servicebus\.(windows\.net|usgovcloudapi\.net|chinacloudapi\.cn)\b", re.IGNORECASE)
 
 LOG = logging.getLogger("tocsin.kafka")
 """Receives librdkafka's log lines, which would otherwise go to the terminal. The job sends them to its log file."""
@@ -49,8 +52,8 @@ def producer(settings: Settings) -> Configuration:
     return {
         # No duplicates or reordering on retries; implies acks=all.
         "enable.idempotence": True,
-        # Filters, events and notifications are repetitive and compress well.
-        "compression.type": "lz4",
+        # Filters, events and notifications are repetitive and compress well. Azure Event Hubs takes only gzip.
+        "compression.type": "gzip" if _EVENT_HUBS.search(settings.kafka.bootstrap_servers) else "lz4",
         # The broker's default limit for a record batch; the client's default is lower. If a topic has a lower limit,
         # set it in kafka.client: larger notifications then become dead letters, and dead letters are truncated.
         "message.max.bytes": 1_048_588,

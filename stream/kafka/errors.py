@@ -33,6 +33,11 @@ AUTHORIZATION_ERRORS: Final = {
 
 SIZE_REMEDY: Final = "set both the topic's max.message.bytes and message.max.bytes in kafka.client to a higher value"
 
+COMPRESSION_ERRORS: Final = (KafkaError.UNSUPPORTED_COMPRESSION_TYPE, KafkaError.UNSUPPORTED_FOR_MESSAGE_FORMAT)
+"""Azure Event Hubs reports a codec that it lacks as the second."""
+
+COMPRESSION_REMEDY: Final = 'if the brokers lack the codec, set compression.type in kafka.client to "gzip" or "none"'
+
 NO_KERBEROS: Final = "No provider for SASL mechanism GSSAPI"
 """Marks librdkafka's error for a build without Cyrus SASL."""
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Mapping
-from contextlib import suppress
 
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
@@ -13,12 +13,25 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.common.wording import LogFunction
 from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
-from tocsin.stream.kafka.clients import REQUEST_SECONDS, RETRY_SECONDS, BrokerMetadata, admin, connect, request_or_raise
+from tocsin.stream.kafka.clients import (
+    LOG,
+    REQUEST_SECONDS,
+    RETRY_SECONDS,
+    BrokerMetadata,
+    admin,
+    connect,
+    request_or_raise,
+)
 from tocsin.stream.kafka.errors import as_acl_error, unreachable_error
 
-WEEK_MS = 7 * 24 * 3_600_000
+DAY_MS = 24 * 3_600_000
+WEEK_MS = 7 * DAY_MS
 
-COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": str(WEEK_MS)}
+TOMBSTONE_RETENTION = "delete.retention.ms"
+
+REFUSED_CONFIGURATION = (KafkaError.INVALID_CONFIG, KafkaError.POLICY_VIOLATION, KafkaError.INVALID_REQUEST)
+
+COMPACTED = {"cleanup.policy": "compact", TOMBSTONE_RETENTION: str(WEEK_MS)}
 """The subscriptions topic is the source of truth, so it keeps the latest record of each id indefinitely.
 
 Tombstones are kept for a week, Kafka's default retention for events; see `tocsin.stream.startup.tombstones`.
@@ -81,11 +94,8 @@ def ensure_alert_topic(settings: Settings) -> None:
     """
     name, client = alert_topic_of(settings), admin(settings)
     create_alert_topic(settings)
-    found = {}
-    for setting in RETAINED:
-        with suppress(KeyError):  # services that imitate Kafka may omit a setting
-            found[setting] = _setting(client, settings, name, setting)
-    if wrong := [setting for setting, value in found.items() if value != RETAINED[setting]]:
+    found = _describe(client, settings, name)
+    if wrong := [setting for setting, value in RETAINED.items() if found.get(setting, value) != value]:
         present = " and ".join(f"{setting}={found[setting]}" for setting in wrong)
         repair = _alter_command(settings, name, {setting: RETAINED[setting] for setting in wrong})
         raise TocsinError(
@@ -133,11 +143,19 @@ def _create(client: AdminClient, settings: Settings, wanted: Mapping[str, dict[s
                     f"the topic {name} does not exist or is hidden from this client: {denied}; if the topic exists, "
                     f"grant Describe instead"
                 ) from error
-            if error.args[0].code() != KafkaError.TOPIC_ALREADY_EXISTS:
+            code, cause, config = error.args[0].code(), error.args[0].str(), wanted[name]
+            if code in REFUSED_CONFIGURATION and TOMBSTONE_RETENTION in config:
+                # Some services fix this setting. Any value is safe, because the job reads it back.
+                LOG.warning("creating the topic %s with the brokers' own %s: %s", name, TOMBSTONE_RETENTION, cause)
+                others = {setting: value for setting, value in config.items() if setting != TOMBSTONE_RETENTION}
+                _create(client, settings, {name: others}, partitions)
+            elif code != KafkaError.TOPIC_ALREADY_EXISTS:
+                remedy = "change topics.partitions or topics.replication_factor, or create the topic yourself"
+                if code in REFUSED_CONFIGURATION and config:
+                    remedy = f"the brokers must allow {_format_config(config)}; if they do, {remedy}"
                 raise TocsinError(
                     f"cannot create the topic {name} with {partitions} partitions and replication factor "
-                    f"{topics.replication_factor}: {error.args[0].str()}; change topics.partitions or "
-                    f"topics.replication_factor, or create the topic yourself"
+                    f"{topics.replication_factor}: {cause}; {remedy}"
                 ) from error
     _await_leaders(client, [topic.topic for topic in missing])
 
@@ -159,7 +177,12 @@ def _await_leaders(client: AdminClient, names: list[str]) -> None:
 
 
 def _check_compaction(client: AdminClient, settings: Settings, name: str) -> None:
-    policy = _setting(client, settings, name, "cleanup.policy")
+    policy = _describe(client, settings, name).get("cleanup.policy")
+    if policy is None:
+        raise TocsinError(
+            f"the brokers report no cleanup.policy for the topic {name}, so they might delete old subscriptions; use "
+            f"a service or a tier that has compacted topics"
+        )
     if "delete" in policy.split(",") or "compact" not in policy.split(","):
         raise TocsinError(
             f"the topic {name} has cleanup.policy={policy}, so Kafka would delete old subscriptions; enable "
@@ -171,27 +194,35 @@ def _check_compaction(client: AdminClient, settings: Settings, name: str) -> Non
 def _alter_command(settings: Settings, name: str, config: Mapping[str, str]) -> str:
     return (
         f"kafka-configs.sh --bootstrap-server {settings.kafka.bootstrap_servers} --alter --entity-type topics "
-        f"--entity-name {name} --add-config {','.join(f'{setting}={value}' for setting, value in config.items())}"
+        f"--entity-name {name} --add-config {_format_config(config)}"
     )
+
+
+def _format_config(config: Mapping[str, str]) -> str:
+    return ",".join(f"{setting}={value}" for setting, value in config.items())
 
 
 def tombstone_retention_seconds(settings: Settings) -> float:
     """Return the subscriptions topic's tombstone retention (``delete.retention.ms``) in seconds.
+
+    It is infinite if tombstones never expire, and Kafka's default of one day if the brokers do not report it.
 
     Raises
     ------
     TocsinError
         The brokers do not respond, or deny access.
     """
-    return int(_setting(admin(settings), settings, settings.topics.subscriptions, "delete.retention.ms")) / 1000
+    found = _describe(admin(settings), settings, settings.topics.subscriptions)
+    millis = int(found.get(TOMBSTONE_RETENTION, DAY_MS))
+    return math.inf if millis < 0 else millis / 1000  # Redpanda reports -1 for "never"
 
 
-def _setting(client: AdminClient, settings: Settings, name: str, setting: str) -> str:
-    """Return a setting of a topic."""
+def _describe(client: AdminClient, settings: Settings, name: str) -> dict[str, str]:
+    """Return the settings of a topic. Services that imitate Kafka omit some, or give them no value."""
     resource = ConfigResource(ResourceType.TOPIC, name)
 
-    def ask() -> str:
+    def ask() -> dict[str, str]:
         answer = client.describe_configs([resource], request_timeout=REQUEST_SECONDS)[resource]
-        return str(answer.result()[setting].value)
+        return {setting: str(entry.value) for setting, entry in answer.result().items() if entry.value}
 
     return request_or_raise(settings, ask, "DescribeConfigs", name)

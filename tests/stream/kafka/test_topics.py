@@ -12,8 +12,10 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, Resourc
 
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.config.query_names import alert_topic_of
 from tocsin.stream.config.settings import Settings, load_settings
 from tocsin.stream.kafka import clients, topics
+from tocsin.stream.kafka.alert_topic import delete_records
 
 
 @pytest.fixture
@@ -99,3 +101,23 @@ def test_end_offset_includes_acknowledged_records_but_not_open_transactions(
         assert ends.of(topic) == {0: 0, 1: 1, 2: 0}
         in_transaction.commit_transaction(30)
         wait_for(lambda: ends.of(topic) == {0: 0, 1: 1, 2: 2}, 30, "the record and its commit marker")
+
+
+def test_a_topic_is_created_without_a_tombstone_retention_that_the_brokers_refuse(settings, monkeypatch):
+    monkeypatch.setitem(topics.COMPACTED, "delete.retention.ms", "refused")
+    topics.ensure_topics(settings)
+    assert _policy(clients.admin(settings), settings.topics.subscriptions) == "compact"
+    assert topics.tombstone_retention_seconds(settings) == topics.DAY_MS / 1000
+
+
+def test_another_refused_setting_is_named(settings, monkeypatch):
+    monkeypatch.setitem(topics.COMPACTED, "cleanup.policy", "refused")
+    with pytest.raises(TocsinError, match=r"the brokers must allow cleanup\.policy=refused;"):
+        topics.ensure_topics(settings)
+
+
+def test_a_refused_deletion_is_not_blamed_on_a_permission(settings):
+    name, client = alert_topic_of(settings), clients.admin(settings)
+    client.create_topics([NewTopic(name, 1, 1, config={"cleanup.policy": "compact"})])[name].result()
+    with pytest.raises(TocsinError, match=r"keeps growing .*; alerts are not affected"):
+        delete_records(settings, 0)
