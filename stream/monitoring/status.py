@@ -86,6 +86,8 @@ class Rates(msgspec.Struct):
     ratified_pairs: int = 0
     ratification_differences: int = 0
     unmatched_events: int = 0
+    events: int = 0
+    matches: int = 0
 
 
 class _KeywordFields(msgspec.Struct, kw_only=True):
@@ -231,6 +233,8 @@ def _rates(url: str) -> Rates | None:
         int(now.get(("tocsin_ratification_pairs_total", ""), 0)),
         int(now.get(("tocsin_ratification_differences_total", ""), 0)),
         int(now.get(("tocsin_unmatched_events_total", ""), 0)),
+        int(now.get(("tocsin_records_total", EVENTS), 0)),
+        int(now.get(("tocsin_matches_total", ""), 0)),
     )
 
 

@@ -286,7 +286,7 @@ def test_a_new_user_gets_a_notification_and_deletes_the_subscription_by_keyboard
     type_into(page, "#event", '{"order": 1}')
     type_into(page, "#event-subscription", "..")
     page.keyboard.press("Enter")
-    expect(outcome).to_contain_text("No subscription matches")
+    expect(outcome).to_have_text("No subscription matches.")
     expect(page.locator("#event-explanation")).to_contain_text("event has 1")
     type_into(page, "#event", '{"order": 9007199254740993}')
     press(page, "Test")
@@ -329,6 +329,28 @@ def test_a_new_user_gets_a_notification_and_deletes_the_subscription_by_keyboard
     expect(entry).to_have_count(0)
     page.keyboard.press("Tab")
     expect(page.get_by_role("button", name="Refresh")).to_be_focused()
+
+
+@pytest.mark.exhaustive
+def test_an_event_is_published_with_the_key_and_headers_of_its_test_and_shows_in_the_rate(page, api):
+    path = "/api/subscriptions/parts?timeout=120"
+    parts = """"$key" = 'k' and "$headers.a" contains all ('x=1', 'é &') and "$headers.b" = 'y'"""
+    assert api("PUT", path, {"filter": parts}).status == 200
+    page.goto(api.url)
+    expect(page.locator("#chart-events strong")).to_have_text("0")
+    outcome = page.locator("#event-outcome")
+    page.fill("#event", '{"$headers": {"a": 1}}')
+    page.click("#publish")
+    expect(outcome).to_contain_text("The header a is always a string")
+    page.fill("#event", '{"$headers": {"a": ["x=1", "é &"]}, "$headers.b": "y"}')
+    page.fill("#event-key", "k")
+    page.click("#test")
+    expect(outcome).to_contain_text("This event matches 1 subscription")
+    expect(page.locator("#live-state")).to_contain_text("live")
+    page.click("#publish")
+    expect(page.locator(NEW)).to_contain_text("parts")
+    expect(page.locator("#chart-events small")).to_have_text(re.compile(r"peak (?!0 )"))
+    assert api("DELETE", path).status == 200
 
 
 def test_an_explanation_gives_the_rank_or_who_took_the_place(page, api):

@@ -9,7 +9,14 @@ import typer
 
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.commands.support.json_lines import Progress, open_lines, reading_progress
-from tocsin.stream.commands.support.options import ConfigOption, RecordsOption, SetOption, load, print_message
+from tocsin.stream.commands.support.options import (
+    ConfigOption,
+    RecordsOption,
+    SetOption,
+    load,
+    print_message,
+    print_warning,
+)
 from tocsin.stream.commands.support.values import parse_time
 from tocsin.stream.common.wording import format_count
 
@@ -18,6 +25,9 @@ if TYPE_CHECKING:
     from tocsin.stream.client.sender import Sender
     from tocsin.stream.commands.support.inputs.reader import RecordReader
     from tocsin.stream.config.settings import Settings
+
+RECORD_PARTS = {"$key": "--key-field '$key'", "$headers": "--header", "$topic": "the setting topics.events"}
+"""The fields that stand for parts of the record in ``tocsin check``, and how to set those parts here."""
 
 CATCH_UP = 0.01
 """Seconds of delay that the rate limiter may make up for.
@@ -109,6 +119,7 @@ class _Publisher:
         self._skip_bad = skip_bad
         self._interval = 1 / rate if rate is not None else 0.0
         self._due = 0.0  # earliest time.monotonic() at which to send the next event
+        self._unreported = [name for name in RECORD_PARTS if name != key_field]
         self.unit = "line"
         self.sent = 0
         self.skipped = 0
@@ -129,10 +140,17 @@ class _Publisher:
                 self.unit = reader.unit
                 self._reject(record.place, error)
                 continue
+            if b'"$' in record.value:
+                self._warn_of_record_parts(event)
             self.keyless += key is None and self._key_field is not None
             self._due = max(self._due, time.monotonic() - CATCH_UP) + self._interval
             self.sent += 1
             progress(reader.position, self.sent)
+
+    def _warn_of_record_parts(self, event: Event) -> None:
+        for part in {name.partition(".")[0] for name in event.attributes}.intersection(self._unreported):
+            self._unreported.remove(part)
+            print_warning(f"the job ignores the field {part}, and reads it from the record; use {RECORD_PARTS[part]}")
 
     def _reject(self, place: str, error: TocsinError) -> None:
         if not self._skip_bad:

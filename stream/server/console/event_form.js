@@ -6,6 +6,7 @@ import {
   byId, element, fill, formatCount, formatNumber, latestOnly, linkButton, runOnce, setNotice, setOutcome,
 } from "./dom.js";
 import { showExplanation } from "./explanation.js";
+import { recordQuery, topicOf, withKey } from "./record_parts.js";
 
 const SHOWN_MATCHES = 10;
 const input = byId("event");
@@ -14,7 +15,7 @@ const nextTest = latestOnly();
 const nextExplanation = latestOnly();
 
 export function startEventForm(onPublished) {
-  input.oninput = clearResults;
+  input.oninput = byId("event-key").oninput = clearResults;
   // Enter in a field presses the first button, so only the button itself can publish.
   byId("event-form").onsubmit = (event) => {
     event.preventDefault();
@@ -34,12 +35,13 @@ function clearResults() {
 
 async function test() {
   const signal = clearResults();
-  const event = input.value;
+  let event = input.value;
   let id = byId("event-subscription").value;
   setOutcome(outcome, "", "Matching…");
   try {
+    event = withKey(event, byId("event-key").value);
     const { matches } = await request("POST", "match", event, signal);
-    showMatches(matches, event);
+    showMatches(matches, event, id);
     id ||= matches[0]?.id;
   } catch (error) {
     // The job creates the index with its first subscription.
@@ -56,9 +58,10 @@ function hasNoSubscriptions(signal) {
   return request("GET", "subscriptions?limit=1", undefined, signal).then((page) => !page.subscriptions.length, () => false);
 }
 
-function showMatches(matches, event) {
+function showMatches(matches, event, explainedId) {
   if (!matches.length) {
-    setOutcome(outcome, "warn", "No subscription matches. To see why, enter an id under “Explain for” and test again.");
+    const advice = explainedId ? "" : " To see why, enter an id under “Explain for” and test again.";
+    setOutcome(outcome, "warn", `No subscription matches.${advice}`);
     return;
   }
   setOutcome(outcome, "good", `This event matches ${formatCount(matches.length, "subscription", "subscriptions")}. A test ignores alert policies.`);
@@ -74,11 +77,13 @@ function explain(id, event) {
 }
 
 async function publish() {
-  const key = byId("event-key").value;
+  const event = input.value;
   clearResults();
+  const query = recordQuery(event, byId("event-key").value);
   setOutcome(outcome, "", "Publishing…");
-  const { topic, partition, offset } = await request("POST", key ? `events?key=${encodeURIComponent(key)}` : "events", input.value);
-  setOutcome(outcome, "good", `Published to ${topic}, partition ${partition}, offset ${offset}.`);
+  const { topic, partition, offset } = await request("POST", query.size ? `events?${query}` : "events", event);
+  const remark = (topicOf(event) ?? topic) === topic ? "" : " The job takes $topic from the record, not from the event.";
+  setOutcome(outcome, remark ? "warn" : "good", `Published to ${topic}, partition ${partition}, offset ${offset}.${remark}`);
 }
 
 function showError(error) {

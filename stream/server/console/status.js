@@ -43,9 +43,23 @@ class Chart {
     const drawn = runs.filter((run) => run.length);
     this.#line.setAttribute("d", drawn.map((run) => `M${run.join("L")}`).join(""));
     this.#area.setAttribute("d", drawn.map((run) => `M${run[0][0]},100L${run.join("L")}V100Z`).join(""));
-    this.#value.textContent = formatNumber(value, value < 10 ? 1 : 0);
-    this.#note.textContent = `peak ${formatNumber(peak)} since ${formatTime(since)}`;
+    this.#value.textContent = formatMeasure(value);
+    this.#note.textContent = `peak ${formatMeasure(peak)} since ${formatTime(since)}`;
   }
+}
+
+/** A single event gives a rate far below 1, which must not be shown as 0. */
+const formatMeasure = (value) => formatNumber(value, value < 0.1 ? 3 : value < 10 ? 1 : 0);
+
+/** Return a function that turns a total into a rate. The server's own rates miss what happens between two polls. */
+function rateOfTotal() {
+  let last;
+  return (total, fallback) => {
+    const [before, now] = [last, { total, time: performance.now() }];
+    last = total == null ? undefined : now;
+    const isContinued = last && before && total >= before.total; // a restart resets the total
+    return isContinued ? ((total - before.total) * 1000) / (now.time - before.time) : fallback;
+  };
 }
 
 function svgElement(tag, attributes) {
@@ -59,12 +73,13 @@ export async function watchStatus(onStatus) {
   const events = new Chart(byId("chart-events"), RATE_SAMPLES);
   const matches = new Chart(byId("chart-matches"), RATE_SAMPLES);
   const lag = new Chart(byId("chart-lag"), 1);
+  const [eventRate, matchRate] = [rateOfTotal(), rateOfTotal()];
   for (;;) {
     const stale = setTimeout(() => showState({ state: "unknown" }), STALE_MS);
     const status = await request("GET", "status").catch((error) => ({ state: "unknown", failure: error.message }));
     clearTimeout(stale);
-    events.add(status.rates?.events_per_second);
-    matches.add(status.rates?.matches_per_second);
+    events.add(eventRate(status.rates?.events, status.rates?.events_per_second));
+    matches.add(matchRate(status.rates?.matches, status.rates?.matches_per_second));
     // The last group reads the subscriptions.
     lag.add(status.groups?.slice(0, -1).reduce((sum, group) => sum + group.lag, 0));
     setText(byId("job"), status.job ?? "");

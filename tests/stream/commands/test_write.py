@@ -134,3 +134,10 @@ def test_publish_does_not_make_up_for_a_pause_by_a_burst(fresh: CommandLine) -> 
     times = sorted(fresh.timestamps(fresh.events))
     assert len(times) == 11
     assert times[-1] - times[1] >= 450 - 1000 * CATCH_UP - 2
+
+
+def test_publish_warns_once_of_fields_that_only_a_check_takes_for_parts_of_the_record(fresh: CommandLine) -> None:
+    fresh("topics")
+    events = '{"$key": "k", "$headers": {"tenant": "a"}}\n' * 2
+    warning, _ = fresh("publish", "-", "--key-field", "$key", stdin=events).stderr.splitlines()
+    assert warning.endswith("the job ignores the field $headers, and reads it from the record; use --header")
