@@ -134,15 +134,20 @@ def _label(explanation: Explanation, place: int) -> Text:
         text.append(str(type(explanation.tree.nodes[place]).__struct_config__.tag), style="bold")
     text.append_text(_contribution(explanation, place))
     if place in explanation.missing:
-        text.append(f"  ◀ {_blocker_label(explanation, holds)}", style=MISSING)
+        text.append(f"  ◀ {_blocker_label(explanation, explanation.evidence[place], holds)}", style=MISSING)
     return text
 
 
-def _blocker_label(explanation: Explanation, holds: bool) -> str:
+def _blocker_label(explanation: Explanation, found: Evidence, holds: bool) -> str:
     """Return the label of a predicate that prevents the match."""
     if not holds:
-        return "missing"
+        return "missing" if _is_absent(found) else "must be true"
     return "must be false" if explanation.weighing is None else "weight too low"
+
+
+def _is_absent(found: Evidence) -> bool:
+    """Return whether the event has nothing for a predicate, not even a value of the wrong type."""
+    return not found.values and found.found in (None, "absent") and found.wrong_type is None
 
 
 def _mode(explanation: Explanation) -> str:
@@ -156,10 +161,10 @@ def _mode(explanation: Explanation) -> str:
 def _evidence(found: Evidence, holds: bool) -> Text:
     """Return the event's values that satisfy or violate a predicate."""
     text = Text(style=QUIET)
-    if found.found is not None:
-        return text.append(f"  {_truncate(found.found)}")
-    if not found.values:
-        return text.append("  absent")
+    if found.found not in (None, "absent"):
+        return text.append(f"  {_truncate(str(found.found))}")
+    if not found.values or found.found == "absent":
+        return text if found.wrong_type else text.append("  absent")
     if found.met:
         text.append(f"  {'met by' if holds else 'has'} {_format_values(found.met)}")
     if found.against:

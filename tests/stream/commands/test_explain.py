@@ -150,3 +150,14 @@ def test_explain_names_the_subscription_that_took_the_place(event: str, tmp_path
     )
     assert json.loads(place("b1", "--set", "job.top=1", "--json"))["place"]["displaced_by"] == "a1"
     assert {place("b1", "--seed", f"events/0/{offset}") for offset in range(6)} == {"rank 1", "rank 2"}
+
+
+def test_only_an_absent_value_is_called_missing(tmp_path: Path) -> None:
+    text = b'{"filter": "n > 1 and hour(at) = 3 and o = 1 and m = 2 and gate exists"}'
+    path, made = tmp_path / "index", [decode_subscription("s", text, Limits())]
+    IndexWriter(path).publish([write_segment(path, BlockEngine(), made)], [], {0: 1})
+    (event := tmp_path / "event.json").write_text('{"n": "5", "at": true, "o": {"p": 1}, "m": 1}')
+    *present, absent = lines(tocsin(path, "explain", "s", str(event)))[2:-1]
+    assert absent.endswith("gate exists  absent  ◀ missing")
+    assert [line.rpartition("◀ ")[2] for line in present] == ["must be true"] * 4
+    assert not any("absent" in line for line in present)
