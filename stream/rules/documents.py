@@ -14,6 +14,8 @@ from typing import Any, Final, NamedTuple
 
 import yaml
 
+from tocsin.stream.rules.cut_filters import describe_cut
+
 Steps = tuple[str | int, ...]
 """The names and positions that lead to a value."""
 
@@ -179,6 +181,9 @@ class _YamlReader:
                 value = FoldedText(value)
                 value.source = self._source
             steps = self.builder.add(value, line)
+            end = event.end_mark
+            if is_plain and end and (cut := describe_cut(steps, event.value, self._source, end.line, end.column)):
+                raise DocumentError(end.line + 1, cut)
             if event.style == "|":
                 self.builder.documents[-1].blocks.add(steps)
             self._size += 1 + len(event.value)

@@ -256,3 +256,23 @@ def test_the_schema_has_the_fields_that_the_reader_takes():
     definitions = json.loads(run_command("rules", "schema").stdout)["definitions"]
     fields = {"rule": RULE_FIELDS, "policy": AlertPolicy.__struct_encode_fields__, "step": STEP_FIELDS}
     assert {name: set(definitions[name]["properties"]) for name in fields} == {n: set(own) for n, own in fields.items()}
+
+
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [
+        (["filter: text contains 'é issue #5'"], ':3: error: YAML reads " #" as the start of a comment, so filter'),
+        (["filter: a = 1", "alert: {until: s in ('up', 'ok')}"], ':4: error: inside { }, YAML ends a value at ","'),
+        (["filter: a = 1", "alert: {until: n in (1, 2)}"], "so until is only 'n in (1'; put all of it in double"),
+    ],
+)
+def test_a_filter_that_yaml_cuts_short_is_reported_with_the_remedy(run, lines, message):
+    done = run(rule(*lines))
+    assert done.returncode == 1
+    assert message in done.stdout
+
+
+def test_comments_and_commas_after_a_whole_filter_or_other_text_are_accepted(run):
+    lines = "filter: s = '(' or n = 1 -- it's odd # a note", "alert: {until: n = 2, on_change: true}"
+    done = run(rule(*lines, "description: it's (so # a note"))
+    assert done.returncode == 0, done.stdout
