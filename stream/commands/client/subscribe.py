@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import warnings
+from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
@@ -29,7 +30,11 @@ from tocsin.stream.commands.support.scope_option import read_scope, with_scope
 from tocsin.stream.commands.support.values import normalise_time
 
 if TYPE_CHECKING:
+    from tocsin.stream.client.client import Client
     from tocsin.stream.config.settings import Settings
+
+LOOKUP_SECONDS = 5.0
+"""The longest that a removal is delayed by finding out whether its id exists."""
 
 IdArgument = Annotated[str, typer.Argument(metavar="ID", help="Subscription id.", show_default=False)]
 FilterArgument = Annotated[
@@ -106,6 +111,12 @@ def subscribe(
     Every match notifies, unless the subscription has an alert policy. Replacing a subscription replaces its policy and
     its scope too.
     """
+    if filter_ is None and expression is None:
+        raise typer.BadParameter(
+            f"pass either a filter or --expression after the id; {id_!r:.60} was taken as the id. Give both, as in: "
+            f"tocsin subscribe late-jfk \"origin = 'JFK'\"",
+            param_hint="FILTER",
+        )
     if [filter_ or expression, alert, until, expect, scope].count("@-") > 1:
         raise typer.BadParameter("only one input can come from stdin", param_hint="@-")
     settings = load(context, config, overrides)
@@ -148,15 +159,32 @@ def unsubscribe(
 ) -> None:
     """Remove a subscription.
 
-    Events produced after the command returns no longer match it. An unknown id is not an error.
+    Events produced after the command returns no longer match it. An unknown id is not an error, but --wait reports it.
     """
     settings = load(context, config, overrides)
     _check_id(id_)
     from tocsin.stream.commands.support.kafka import open_client
 
     with open_client(settings) as client:
+        existed = _exists(client, id_, min(timeout, LOOKUP_SECONDS)) if wait else None
         receipt = client.unsubscribe(id_, wait=wait, timeout=timeout)
-    print_message(f"unsubscribed {id_}: {receipt}{'; the job has removed it' * wait}")
+    if existed is False:
+        print_warning(
+            f"the job had no subscription {id_!r:.80}; check the id with 'tocsin subscriptions list'. Its tombstone is "
+            f"in {receipt}"
+        )
+    else:
+        outcome = "the job has removed it" if existed else "the job has removed it if it existed"
+        print_message(f"unsubscribed {printable(id_)}: {receipt}{f'; {outcome}' * wait}")
+
+
+def _exists(client: Client, id_: str, seconds: float) -> bool | None:
+    """Return whether the job has accepted an id, or None if this client may not look it up, or that takes too long."""
+    from tocsin.stream.common import deadline
+
+    with suppress(TocsinError), deadline.within(seconds):
+        return client.get(id_) is not None
+    return None
 
 
 def subscriptions_pause(
