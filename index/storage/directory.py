@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 from tocsin.index.storage import files
 from tocsin.index.storage.files import Location
+from tocsin.index.storage.home_folder import expand_home
 from tocsin.index.storage.remote_path import RemotePath
 
 SEGMENT, DELETIONS, MANIFEST, PIN = ".seg", ".dead", ".json", ".pin"
@@ -38,7 +39,7 @@ class IndexDirectory:
             return path
         if isinstance(path, str) and SCHEME in path:
             return cls(RemotePath.of(path))
-        return cls(Path(path))
+        return cls(Path(expand_home(path)))
 
     def owned_by(self, owner: str) -> IndexDirectory:
         """Return the same directory for a writer that must be its owner."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -36,7 +37,9 @@ def _load(servers: str | None, config: ConfigFile, settings: Overrides) -> Setti
         raise TypeError(f"bootstrap_servers must be a str, not {type(servers).__name__}; pass settings as settings=")
     given = {**(settings or {}), **({} if servers is None else {"kafka.bootstrap_servers": servers})}
     file = config or os.environ.get("TOCSIN_CONFIG")
-    return load_settings(Path(file) if file else None, [f"{name}={_spell(value)}" for name, value in given.items()])
+    overrides = [f"{name}={_spell(value)}" for name, value in given.items()]
+    # Not a Python warning, which an application can turn into an error.
+    return load_settings(Path(file) if file else None, overrides, warn=logging.getLogger("tocsin").warning)
 
 
 def _spell(value: object) -> str:

@@ -20,8 +20,9 @@ Each source overrides the ones before it:
 3. the environment: `TOCSIN_KAFKA__BOOTSTRAP_SERVERS` sets `kafka.bootstrap_servers`;
 4. the command line: `--set kafka.bootstrap_servers=host:9092`.
 
-An unknown setting is an error. A topic name has at most 249 letters, digits, dots, dashes and underscores, and is not
-`.` or `..`.
+An unknown setting is an error. A variable that only resembles a setting, such as `TOCSIN_JOB_TOP`, gives a warning.
+In a path, a leading `~` is the home folder, unless the literal path exists.
+A topic name has at most 249 letters, digits, dots, dashes and underscores, and is not `.` or `..`.
 
 """
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
+from tocsin.index.storage.home_folder import expand_home
 from tocsin.schemas.errors import TocsinError
 
 MASK: Final = "********"
@@ -97,7 +98,7 @@ def _variable(name: str, variable: str) -> str:
 
 def _file(name: str, place: str) -> str:
     path, separator, key = place.rpartition(":")
-    if not separator or Path(place).exists():
+    if not separator or Path(expand_home(place)).exists():
         return _read(name, Path(place)).rstrip("\r\n")
     for line in _read(name, Path(path)).splitlines():
         found, equals, value = line.partition("=")
@@ -113,7 +114,7 @@ def _in_directory(name: str, place: str) -> str:
 
 def _read(name: str, path: Path) -> str:
     try:
-        return path.read_text(encoding="utf-8")
+        return Path(expand_home(path)).read_text(encoding="utf-8")
     except OSError as error:
         raise TocsinError(f"{name} refers to the file {path}, which cannot be read: {error.strerror}") from error
     except UnicodeDecodeError as error:

@@ -6,16 +6,18 @@ import math
 import os
 import re
 import tomllib
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import date
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from tocsin.index.storage.home_folder import expand_home
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.stream.common.text_files import decode_text
+from tocsin.stream.config.mistakes import describe_ignored_variables, suggest_toml
 from tocsin.stream.config.secrets import display_value, is_secret, resolve_references
 from tocsin.stream.config.settings_reference import describe_type
 from tocsin.stream.config.settings_sources import RawSetting, from_environment, from_overrides, from_table, suggest_name
@@ -30,6 +32,8 @@ RESERVED_PROPERTIES = ("bootstrap.servers", "group.id", "transactional.id", "iso
 
 TOPIC_LISTS = ("topics.events", "topics.outputs")
 
+PATHS = ("events.schema_file", "job.index_dir", "job.checkpoint_dir", "job.metrics_file", "job.log_file")
+
 SPARK_PREFIX = "spark."
 """The prefix of all Spark settings. Spark ignores names without it."""
 
@@ -41,7 +45,10 @@ _dotted_name = re.compile(r"[^\s.]+(\.[^\s.]+)*")
 
 
 def load_settings(
-    file: Path | None = None, overrides: Sequence[str] = (), environ: Mapping[str, str] = os.environ
+    file: Path | None = None,
+    overrides: Sequence[str] = (),
+    environ: Mapping[str, str] = os.environ,
+    warn: Callable[[str], object] = lambda _: None,
 ) -> Settings:
     """Load the settings. The command line overrides the environment, which overrides the file.
 
@@ -53,6 +60,8 @@ def load_settings(
         ``table.name=value`` strings, as given to ``--set``.
     environ
         The source of ``TOCSIN_TABLE__NAME`` variables, for example ``TOCSIN_KAFKA__BOOTSTRAP_SERVERS``.
+    warn
+        Told of each variable that is ignored although it resembles a setting.
 
     Raises
     ------
@@ -63,6 +72,8 @@ def load_settings(
     given = list(from_table(_read(file), f"file {file}")) if file else []
     given += from_environment(environ, tables(), [leaf.name for leaf in leaves.values() if leaf.open])
     given += from_overrides(overrides)
+    for message in describe_ignored_variables(environ, given):
+        warn(message)
     chosen: dict[str, Any] = {}
     sources: dict[str, str] = {}
     for value in given:
@@ -82,11 +93,12 @@ def tables() -> tuple[str, ...]:
 
 def _read(file: Path) -> dict[str, Any]:
     try:
-        return tomllib.loads(decode_text(file.read_bytes(), f"the settings file {file}"))
+        text = decode_text(Path(expand_home(file)).read_bytes(), f"the settings file {file}")
+        return tomllib.loads(text)
     except OSError as error:
         raise TocsinError(f"cannot read the settings file {file}: {error.strerror}; check the path") from error
     except tomllib.TOMLDecodeError as error:
-        raise TocsinError(f"the settings file {file} is not valid TOML: {error}") from error
+        raise TocsinError(f"the settings file {file} is not valid TOML: {error}{suggest_toml(text, error)}") from error
     except RecursionError as error:
         raise TocsinError(f"the settings file {file} is nested too deeply; no setting is a nested list") from error
 
@@ -100,7 +112,8 @@ def _apply(given: RawSetting, leaves: Mapping[str, SettingDefinition], chosen: d
         given = _from_toml_type(given)
         if isinstance(given.value, str):
             given = msgspec.structs.replace(given, value=resolve_references(given.name, given.value))
-        chosen[leaf.name] = _convert(given, leaf.type, leaf)
+        value = _convert(given, leaf.type, leaf)
+        chosen[leaf.name] = expand_home(value) if leaf.name in PATHS and value is not None else value
         return
     for table in (leaf for leaf in leaves.values() if leaf.open):
         if given.name == table.name:
@@ -162,7 +175,8 @@ def _open_table(given: RawSetting, table: SettingDefinition) -> dict[str, str]:
 
 
 def _entries(given: RawSetting, table: SettingDefinition, entries: Mapping[str, Any]) -> dict[str, str]:
-    return {_full_key(given, table, key): _as_text(given, value) for key, value in entries.items()}
+    texts = {_full_key(given, table, key): _as_text(given, value) for key, value in entries.items()}
+    return {key: expand_home(text) if key.endswith(".location") else text for key, text in texts.items()}
 
 
 def _full_key(given: RawSetting, table: SettingDefinition, key: str) -> str:

@@ -16,6 +16,7 @@ from typer.exceptions import TyperException
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commands.support.options import UsageError, print_message
 from tocsin.stream.commands.support.streams import discard_output, flush_stdout
+from tocsin.stream.commands.support.unknown_options import suggesting_settings
 from tocsin.stream.common.exit_codes import BROKEN_PIPE, FAILURE, INTERRUPTED, USAGE
 
 LIKE_GREP = ("check",)
@@ -27,12 +28,12 @@ class CommandGroup(TyperGroup):
 
     def make_context(self, info_name: str | None, args: list[str], parent: Any = None, **extra: Any) -> Any:
         """Parse the options before the command name."""
-        with exit_on_error(lambda: FAILURE):
+        with exit_on_error(lambda: FAILURE), suggesting_settings():
             return super().make_context(info_name, args, parent=parent, **extra)
 
     def invoke(self, ctx: Any) -> Any:
         """Run the command."""
-        with exit_on_error(lambda: USAGE if ctx.invoked_subcommand in LIKE_GREP else FAILURE):
+        with exit_on_error(lambda: USAGE if ctx.invoked_subcommand in LIKE_GREP else FAILURE), suggesting_settings():
             return super().invoke(ctx)
 
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from tocsin.index.storage.home_folder import expand_home
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.commands.support.streams import discard_output
 from tocsin.stream.common.text_files import MAX_DOCUMENT_BYTES, decode_text, read_document
@@ -92,17 +93,25 @@ def load(
     its setting name and its value, which is None if the option was not given.
     """
     from tocsin.schemas.functions.texts import set_analyser
+    from tocsin.stream.config.log_format import json_line
     from tocsin.stream.config.settings import load_settings
 
     config_before, overrides_before = context.obj or (None, [])
     given = [f"{setting}={value}" for setting, value in named.values() if value is not None]
+    warnings: list[str] = []
     try:
-        settings = load_settings(config or config_before, [*overrides_before, *(overrides or []), *given])
+        spelled = [*overrides_before, *(overrides or []), *given]
+        settings = load_settings(config or config_before, spelled, warn=warnings.append)
     except TocsinError as error:
         message = str(error)
         for option, (setting, value) in named.items():
             message = message if value is None else message.replace(f"(--set {setting})", f"({option})")
-        raise UsageError(message) from error
+        raise UsageError("; ".join([message, *warnings])) from error
+    for warning in warnings:
+        if settings.job.log_format == "json" and context.info_name == "run":
+            print_message(json_line("warning", "tocsin", warning))
+        else:
+            print_warning(warning)
     set_analyser(settings.matching.analyser)
     return settings
 
@@ -175,7 +184,7 @@ def read_text(name: str, stdin: str = "-") -> str:
     """Return the text of a Unicode file, or of stdin for ``-``. ``stdin`` is passed on to `read_error`."""
     named = "stdin" if name == "-" else name
     try:
-        with nullcontext(sys.stdin.buffer) if name == "-" else Path(name).open("rb") as file:
+        with nullcontext(sys.stdin.buffer) if name == "-" else Path(expand_home(name)).open("rb") as file:
             data = read_document([file.read(MAX_DOCUMENT_BYTES + 1)], named)
     except OSError as error:
         raise read_error(name, error, stdin) from error
