@@ -34,7 +34,6 @@ from tocsin.stream.alerts.ticker import Ticker
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.common.offsets import Offsets, SourceTopics, at_least
-from tocsin.stream.config.query_names import ALERTS
 from tocsin.stream.encoding.alert_log import MARKER_KEY, START_KEY, Marker, Start
 from tocsin.stream.formats import rows
 from tocsin.stream.formats.rows import Kind
@@ -188,7 +187,7 @@ class AlertFeed:
 
     def output_delays(self) -> list[str]:
         """Return a sentence if the brokers slow the stage's output down."""
-        return [] if self._running is None else self._running.output.producer.budget.describe(ALERTS)
+        return [] if self._running is None else self._running.output.producer.describe_delays()
 
     def stop_clock(self) -> None:
         """End the idle rounds, before the event query's producer is closed."""

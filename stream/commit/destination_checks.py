@@ -1,38 +1,17 @@
-"""Decides, within one transaction, which records their destination would reject.
-
-1. A record is checked against its topic's description. A rejection rests on one that this transaction has fetched.
-2. An older description can be wrong, and the transaction then fails or hangs. `DestinationChecks.blame` finds the
-   topics that are at fault, and the caller repeats the transaction.
-3. A topic that is blamed twice rejects records for a cause that its description does not show. The next attempt turns
-   all of its records into dead letters, so every attempt either commits or brings that nearer.
-"""
+"""Decides which records their destination would reject, by the descriptions of `tocsin.stream.kafka.destinations`."""
 
 from __future__ import annotations
 
-import time
 from collections import Counter
-from contextlib import suppress
 from typing import NamedTuple
 
-from confluent_kafka import KafkaError, KafkaException, Message
+from confluent_kafka import KafkaError, Message
 
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.stream.kafka.client_config import Configuration
-from tocsin.stream.kafka.destinations import Destination, Rejection
+from tocsin.stream.kafka.destinations import BATCH_BYTES, NO_DEMAND, RECORD_BYTES, SPARE_BYTES, Demand
 from tocsin.stream.kafka.output_topics import OutputTopics
-
-BATCH_BYTES, RECORD_BYTES = 61, 36
-"""The framing of a record batch, and the most that a record needs besides its headers."""
-
-SPARE_BYTES = 300
-"""What the name of the header with the ids can add to the size of a row."""
-
-SETTLE_SECONDS, MAX_SETTLES = 0.25, 4
-"""A broker learns of a new topic a moment after its creation. So a topic that is missing for the first time is looked
-up again after a pause, for a limited number of topics in a transaction."""
-
-PARTITIONS_SECONDS = 5.0
-"""How long a number of partitions is used to place records."""
+from tocsin.stream.kafka.topic_descriptions import Destination, Rejection, TopicLimits
 
 _TOPIC_ERRORS = (
     KafkaError.MSG_SIZE_TOO_LARGE,
@@ -74,60 +53,88 @@ class Gate(NamedTuple):
     earliest: int = 0
     latest: int = 0
     needs_key: bool = False
+    retained_from: int = 0
 
 
 class DestinationChecks:
-    """The checks of one transaction."""
+    """The checks of one producer's transactions. Call `prepare` before each of them opens."""
 
-    def __init__(self, topics: OutputTopics) -> None:
-        self._topics = topics
+    def __init__(self, topics: OutputTopics, is_task: bool = False) -> None:
+        self._destinations, self._is_task = topics.destinations, is_task
         self._own_bytes, self._batch_bytes = (
             int(topics.producer[name]) for name in ("message.max.bytes", "batch.size")
         )
+        self._demand = NO_DEMAND
+        self._found: dict[str, Destination] = {}
+        self._ids: dict[str, str] = {}  # of the topics as the producer has first met them
         self._used: set[str] = set()
-        self._fresh: set[str] = set()
         self._unflushed = Counter[str]()
-        self._settles = 0
 
     @property
     def is_in_use(self) -> bool:
         """Whether a record may have been produced after a check."""
         return bool(self._used)
 
+    @property
+    def is_producer_outdated(self) -> bool:
+        """Whether a topic has been created again since the producer wrote to it. It may use the old partitions."""
+        ids = self._ids
+        return any(
+            not one.problem and ids.get(topic, one.topic_id) != one.topic_id for topic, one in self._found.items()
+        )
+
+    def prepare(self, demand: Demand) -> None:
+        """Get the descriptions for the next transaction; raises like `Destinations.prepare`."""
+        self._used.clear()
+        self._unflushed.clear()
+        self._demand, self._found = demand, self._destinations.prepare(demand, self._is_task)
+
+    def uncovered(self, demand: Demand) -> frozenset[str]:
+        """Return the topics for which further records need a description that the transaction lacks."""
+
+        def is_covered(topic: str) -> bool:
+            limits = self._found[topic].limits
+            return self._demand.may_exceed(limits) or not demand.may_exceed(limits)
+
+        return frozenset(topic for topic in demand.topics if topic not in self._found or not is_covered(topic))
+
+    def extend(self, demand: Demand) -> None:
+        """Get the `uncovered` descriptions in an open transaction; raises like `Destinations.prepare`."""
+        if topics := self.uncovered(demand):
+            self._found |= self._destinations.prepare(demand._replace(topics=topics), self._is_task)
+
     def gate(self, topic: str) -> Gate:
         """Return the quick test for a topic. It is valid for a moment, because the range of timestamps moves."""
         found = self._describe(topic)
-        if found.problem or self._topics.refusal(topic) or found.max_bytes < self._batch_bytes:
+        limits = found.limits
+        if found.problem or self._destinations.refusal(topic) or limits.max_bytes < self._batch_bytes:
             return Gate(topic)
-        self._used.add(topic)
-        return Gate(topic, self._room(found) - SPARE_BYTES, *found.timestamps(), found.is_compacted)
+        self._use(topic)
+        room = self._room(limits) - SPARE_BYTES
+        return Gate(topic, room, *limits.timestamps(), limits.is_compacted, limits.retained_from())
 
     def check(self, topic: str, size: int, millis: int, has_key: bool) -> Rejection | None:
         """Return why a topic would reject a record whose key, value and headers have ``size`` bytes, or None."""
-        rejection = self._find_rejection(topic, self._describe(topic), size, millis, has_key)
-        if rejection is not None and topic not in self._fresh:
-            rejection = self._find_rejection(topic, self._describe(topic, 0.0), size, millis, has_key)
+        found = self._describe(topic)
+        rejection = found.problem or self._find_rejection(topic, found.limits, size, millis, has_key)
         if rejection is None:
-            self._used.add(topic)
+            self._use(topic)
         return rejection
 
-    def is_compacted(self, topic: str) -> bool:
-        """Return whether a topic rejects records without a key."""
-        return self._describe(topic).is_compacted
+    def limits(self, topic: str) -> TopicLimits:
+        """Return a topic's configuration."""
+        return self._describe(topic).limits
 
     def partitions(self, topic: str) -> int:
         """Return a topic's number of partitions, or 0 if it accepts nothing."""
-        found = self._describe(topic, PARTITIONS_SECONDS)
-        if found.problem and topic not in self._fresh:  # or `check` would admit a record that has no partition
-            found = self._describe(topic, 0.0)
-        return found.partitions
+        return self._describe(topic).partitions
 
     def needs_flush(self, topic: str, size: int) -> bool:
         """Count a record, and return whether the producer must be flushed before it.
 
         A producer has one ``batch.size`` for all topics. Only a flush keeps a batch within a topic's lower limit.
         """
-        limit = self._describe(topic).max_bytes
+        limit = self.limits(topic).max_bytes
         if limit >= self._batch_bytes:
             return False
         is_full = BATCH_BYTES + self._unflushed[topic] + size + RECORD_BYTES > limit
@@ -137,52 +144,42 @@ class DestinationChecks:
         return is_full
 
     def blame(self, failed: FailedRecords) -> dict[str, str]:
-        """Return the topics of this transaction that have rejected a record or have closed since, with the cause."""
-        closed = {}
-        with suppress(KafkaException):  # then the brokers are at fault, and not a topic
-            destinations = self._topics.destinations()
-            destinations.refresh(self._used, seconds=0)
-            closed = {topic: problem.message for topic in self._used if (problem := destinations.known[topic].problem)}
-        return closed | {topic: cause for topic, cause in failed.items() if topic in self._used}
+        """Return the topics of this transaction that have rejected a record or have changed since, with the cause."""
+        changed = self._destinations.find_changed({topic: self._ids[topic] for topic in self._used})
+        return changed | {topic: cause for topic, cause in failed.items() if topic in self._used}
 
-    def _describe(self, topic: str, max_age: float | None = None) -> Destination:
-        destinations = self._topics.destinations()
-        before = destinations.known.get(topic)
-        if before is None or (max_age is not None and time.monotonic() - destinations.fetched_at[topic] >= max_age):
-            destinations.refresh([topic])
-            is_news = destinations.known[topic].problem and not (before and before.problem)
-            if is_news and self._settles < MAX_SETTLES:
-                self._settles += 1
-                time.sleep(SETTLE_SECONDS)
-                destinations.refresh([topic])
-            self._fresh.add(topic)
-        return destinations.known[topic]
+    def _describe(self, topic: str) -> Destination:
+        if topic not in self._found:  # `RecordWriter.write` is public, and earlier releases needed no `prepare`
+            self.extend(Demand(frozenset([topic])))
+        return self._found[topic]
 
-    def _room(self, found: Destination) -> int:
-        return min(found.max_bytes, self._own_bytes) - BATCH_BYTES - RECORD_BYTES
+    def _use(self, topic: str) -> None:
+        self._used.add(topic)
+        self._ids.setdefault(topic, self._found[topic].topic_id)
+
+    def _room(self, limits: TopicLimits) -> int:
+        return min(limits.max_bytes, self._own_bytes) - BATCH_BYTES - RECORD_BYTES
 
     def _find_rejection(
-        self, topic: str, found: Destination, size: int, millis: int, has_key: bool
+        self, topic: str, limits: TopicLimits, size: int, millis: int, has_key: bool
     ) -> Rejection | None:
-        if found.problem is not None:
-            return found.problem
-        if size > self._room(found):
+        if size > self._room(limits):
             return Rejection(
                 "destination.too_large",
-                f"the record has {size:,} bytes, but at most {self._room(found):,} fit into the topic {topic}; "
+                f"the record has {size:,} bytes, but at most {self._room(limits):,} fit into the topic {topic}; "
                 f"raise its max.message.bytes, and if necessary message.max.bytes in kafka.client",
             )
-        earliest, latest = found.timestamps()
+        earliest, latest = limits.timestamps()
         if millis not in (0, NO_TIMESTAMP) and not earliest <= millis <= latest:
             return Rejection(
                 "destination.timestamp",
                 f"the topic {topic} does not accept the record's timestamp, {millis}; raise its message.timestamp."
                 f"{'before' if millis < earliest else 'after'}.max.ms, and replay this dead letter",
             )
-        if found.is_compacted and not has_key:
+        if limits.is_compacted and not has_key:
             message = f"the record has no key, which the compacted topic {topic} requires; give the events keys"
             return Rejection("destination.no_key", message)
-        if cause := self._topics.refusal(topic):
+        if cause := self._destinations.refusal(topic):
             return Rejection(
                 "destination.rejected",
                 f"the topic {topic} rejected this record or another of the same transaction: {cause}; grant the job "

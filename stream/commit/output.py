@@ -20,8 +20,9 @@ After a crash before step 6, step 1 aborts the open transaction and Spark replay
 steps 6 and 7, Spark replays it and step 3 skips it. Either way a ``read_committed`` consumer sees each notification
 exactly once. ``docs/protocol.md`` describes the full protocol.
 
-Step 1 is not repeated after a fencing error, because the job would then fence its successor. The exception is a
-transaction that has timed out under a quota, if the run token is unchanged; see `tocsin.stream.commit.run_claim`.
+Step 1 is not repeated after a fencing error, because the job would then fence its successor. It is repeated if an abort
+fails or a transaction times out under a quota, provided that the run token is unchanged; see
+`tocsin.stream.commit.run_claim`.
 
 With ``job.commit``, the tasks can commit the events instead; see `tocsin.stream.commit.task_output`.
 """
@@ -32,7 +33,7 @@ import threading
 import time
 from bisect import bisect_right
 from collections import Counter, deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from itertools import accumulate
@@ -42,6 +43,7 @@ import pyarrow as pa
 
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.budget import LAST_ATTEMPTS, PART_OF_TIMEOUT
+from tocsin.stream.commit.destination_demand import DemandReader
 from tocsin.stream.commit.producer import (
     ATTEMPTS,
     LONG_PAUSE_SECONDS,
@@ -54,7 +56,9 @@ from tocsin.stream.commit.transaction_errors import FENCED, TOO_LARGE, describe_
 from tocsin.stream.common.offsets import Offsets, at_least, covers, distance
 from tocsin.stream.config.query_names import state_topic_of
 from tocsin.stream.config.settings import Settings
+from tocsin.stream.formats import spool
 from tocsin.stream.formats.transaction_parts import Row, TransactionParts
+from tocsin.stream.kafka.destinations import Demand
 
 __all__ = [
     "ATTEMPTS",
@@ -85,10 +89,21 @@ class Progress(NamedTuple):
 
 
 class CommitResult(NamedTuple):
-    """The result of a commit: its duration, and the number of dead letters by source topic and reason."""
+    """The result of a commit.
+
+    Attributes
+    ----------
+    seconds
+        Its duration.
+    dead_letters
+        The number of dead letters by source topic and reason.
+    past_retention
+        The number of records that were older than their destination's retention, by destination.
+    """
 
     seconds: float
     dead_letters: Counter[tuple[str, str]]
+    past_retention: Mapping[str, int] = {}
 
 
 class TransactionalOutput(TransactionalProducer):
@@ -130,12 +145,17 @@ class TransactionalOutput(TransactionalProducer):
         super().__init__(settings, query, source, partitions)
         self.state_record_bytes = self.topics.record_bytes[state_topic_of(settings)]
         self._query = query
+        self._demands = DemandReader(settings)
         self._busy = threading.Lock()
         self._is_delegated = False
 
     def covers(self, end: Offsets) -> bool:
         """Return whether a batch that ends at ``end`` has been committed already (step 3)."""
         return covers(self.committed, end)
+
+    def describe_delays(self) -> list[str]:
+        """Return a sentence for each cause that slows or diverts the output. Any thread may call this."""
+        return self.budget.describe(self._query) + self.topics.destinations.describe_outages()
 
     def begin_at(self, offsets: Offsets) -> None:
         """Commit the query's start offsets, for a group that has none or whose offsets are invalid.
@@ -167,9 +187,11 @@ class TransactionalOutput(TransactionalProducer):
         end = at_least(end, self.committed)  # a query that catches up must not rewind the group
         limits = self._settings.job.max_matches_at_once, budget.timeout * PART_OF_TIMEOUT
         parts, spacing, failures = TransactionParts(batches, end, *limits), budget.boundary_events, 0
+        demand, past_retention = self._demands.of_batches(spool.expand(iter(batches))), Counter[str]()
         while not parts.done:
-            if self._commit_part(parts, spacing, is_last=failures > 0):
+            if self._commit_part(parts, spacing, demand, is_last=failures > 0):
                 letters, failures = letters + self._writer.letters, 0
+                past_retention += self._writer.past_retention
                 parts.accept()
             elif parts.is_divisible:
                 parts.shorten(budget.limit)
@@ -180,7 +202,7 @@ class TransactionalOutput(TransactionalProducer):
                 places = [(*self._source.locate(slot), offset) for slot, offset in parts.boundary.items()]
                 content = describe_output(*places[0]) if places else "the output of a micro-batch"
                 raise overdue_error(self._settings, self.name, content, parts.size)
-        return CommitResult(time.monotonic() - began, letters)
+        return CommitResult(time.monotonic() - began, letters, past_retention)
 
     def commit_rows(self, part: Sequence[Row]) -> Counter[tuple[str, str]]:
         """Commit rows in order without offsets, and return the number of dead letters by source topic and reason.
@@ -254,7 +276,7 @@ class TransactionalOutput(TransactionalProducer):
         with self._busy:
             self.begin_at({0: self.committed.get(0, 0)})
 
-    def _commit_part(self, parts: TransactionParts, spacing: int, is_last: bool) -> bool:
+    def _commit_part(self, parts: TransactionParts, spacing: int, demand: Demand, is_last: bool) -> bool:
         """Write a part in a transaction of its own. Return False if the brokers were too slow."""
         rows: Iterator[Row] = iter(())
 
@@ -264,14 +286,13 @@ class TransactionalOutput(TransactionalProducer):
             self._add_offsets(parts.offsets, parts.size)
 
         with self._busy:
-            began = time.monotonic()
-            if not self._transact(fill, is_last):
+            if not self._transact(fill, is_last, demand):
                 deque(rows, 0)  # a full queue can end the attempt before the end of the part is known
                 events = max(1, distance(self.committed, parts.offsets))
                 self.budget.record_timeout(parts.size, events, parts.is_divisible, spacing)
                 return False
             events = distance(self.committed, parts.offsets)
-            self.budget.record_commit(parts.size, time.monotonic() - began, self._writer.waited, events)
+            self.budget.record_commit(parts.size, time.monotonic() - self._opened_at, self._writer.waited, events)
             self._record_commit(parts.offsets)
             self._reach("committed")
         return True
@@ -286,11 +307,10 @@ class TransactionalOutput(TransactionalProducer):
                 self._add_offsets(progress.offsets, size, progress.metadata)
 
         with self._busy:
-            began = time.monotonic()
-            if not self._transact(fill, is_last):
+            if not self._transact(fill, is_last, self._demands.of_rows(rows)):
                 self.budget.record_timeout(size)
                 return False
-            self.budget.record_commit(size, time.monotonic() - began, self._writer.waited)
+            self.budget.record_commit(size, time.monotonic() - self._opened_at, self._writer.waited)
             if progress is not None:
                 self._record_commit(progress.offsets)
                 self.metadata = progress.metadata

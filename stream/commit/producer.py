@@ -19,6 +19,7 @@ from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.config.query_names import SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.destinations import NO_DEMAND, Demand
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.kafka.producer import Producer
 
@@ -47,6 +48,7 @@ class TransactionalProducer:
         self.budget = TransactionBudget.of(settings)
         self._settings = settings
         self._source = SourceTopics.of(source)
+        self._opened_at = 0.0
         self._create_producer()
         self._group = Consumer(clients.group_reader(settings, name))
         self._committed_at = time.time()  # unlike the monotonic clock, this advances while the host is suspended
@@ -85,15 +87,17 @@ class TransactionalProducer:
         self.committed.update(offsets)
         self._committed_at = time.time()
 
-    def _transact(self, fill: Callable[[], None], is_last: bool = False) -> bool:
-        """Run ``fill`` in a transaction and commit it, retrying if Kafka requires an abort.
+    def _transact(self, fill: Callable[[], None], is_last: bool = False, demand: Demand = NO_DEMAND) -> bool:
+        """Run ``fill`` in a transaction and commit it, retrying if Kafka requires an abort or a destination has failed.
 
         Return False if it was aborted because the brokers were too slow. ``is_last`` gives them more time.
         """
         attempt = 0
         while True:
-            began, writer = time.monotonic(), self._writer
-            writer.letters = Counter()
+            self._prepare(demand)
+            began = self._opened_at = time.monotonic()
+            writer = self._writer
+            writer.letters, writer.past_retention = Counter(), Counter()
             writer.begin(self.budget.deadline(began, is_last))
             try:
                 self._producer.begin_transaction()
@@ -101,17 +105,19 @@ class TransactionalProducer:
                 writer.flush()
                 call_with_retries(self._producer.commit_transaction, REQUEST_SECONDS)
             except Overdue:
-                self._start_over(began)
-                break
+                self._abort(began, has_queued_records=True)
+                return False
             except KafkaException as exception:
                 error = cause_of(self._producer, exception.args[0])
-                if self._recover_from_timeout(error, began):
-                    break
-                if not error.fatal() and error.code() not in FENCED and (blamed := writer.blame()):
-                    self.topics.blame(blamed)  # bounds these attempts
-                    self._start_over(began)
+                if self.budget.is_quota_timeout(error, time.monotonic() - began):
+                    self._replace_producer(began)
+                    return False
+                if error.code() not in FENCED and (blamed := writer.blame()):
+                    self.topics.destinations.blame(blamed)  # bounds these attempts
+                    self._abort(began, has_queued_records=True)
                     continue
                 attempt += 1
+                # After a change of leader, a broker can reject the next sequence number. That is fatal to librdkafka.
                 out_of_order = error.fatal() and error.code() == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER
                 if not (error.txn_requires_abort() or out_of_order) or attempt == ATTEMPTS:
                     raise self._fatal(error, time.monotonic() - began) from exception
@@ -122,57 +128,60 @@ class TransactionalProducer:
                 self._abort(began, renew=attempt > 1 and error.code() == KafkaError.INVALID_PRODUCER_ID_MAPPING)
                 self.topics.adapt_to(error)
             else:
-                self.topics.forgive()
+                self.topics.destinations.forgive()
                 return True
-        return False
 
-    def _start_over(self, began: float) -> None:
-        """Abort a transaction that may have queued records, and replace the producer.
-
-        The abort drops those records, and librdkafka reuses their sequence numbers. A broker that has written some of
-        them would take the next records for duplicates, unless the epoch is new.
-        """
-        writer = self._writer
-        self._abort(began)
-        if self._writer is writer:
-            self._replace_producer(began)
-
-    def _abort(self, began: float, renew: bool = False) -> None:
-        """Abort the current transaction. A fenced producer often learns of the fencing only here."""
+    def _prepare(self, demand: Demand) -> None:
+        """Describe the destinations and wait for their leaders, while no transaction is open."""
         try:
-            call_with_retries(self._producer.abort_transaction, REQUEST_SECONDS)
+            self._writer.checks.prepare(demand)
+            if self._writer.checks.is_producer_outdated:
+                self._replace_producer(time.monotonic())
+                self._writer.checks.prepare(demand)
+        except KafkaException as exception:
+            raise transaction_error(self._settings, self.name, exception.args[0], 0.0) from exception
+
+    def _abort(self, began: float, renew: bool = False, has_queued_records: bool = False) -> None:
+        """Abort the current transaction, with a new producer if this one fails or hangs.
+
+        The brokers refuse to abort a transaction to which no partition could be added, and librdkafka can wait forever
+        for a partition that is gone. A fenced producer often learns of the fencing only here.
+
+        An abort drops queued records, and librdkafka reuses their sequence numbers. A broker that has written some of
+        them would take the next records for duplicates, so that also needs a new producer.
+        """
+        try:
+            self._producer.abort_transaction(clients.REQUEST_SECONDS)
             if renew:
                 self._renew_id()
-            self._check_no_successor()
+            self._check_no_successor(self._group)
         except KafkaException as exception:
-            if not self._recover_from_timeout(cause_of(self._producer, exception.args[0]), began):
-                raise self._fatal(exception.args[0], time.monotonic() - began) from exception
-
-    def _recover_from_timeout(self, error: KafkaError, began: float) -> bool:
-        """Replace the producer if the brokers have aborted its transaction under a quota, and return whether they have.
-
-        A successor causes the same error, and must not be fenced in turn. So this first looks for the traces of one.
-        """
-        if not self.budget.is_quota_timeout(error, time.monotonic() - began):
-            return False
-        try:
-            self._check_token()
-            self._check_no_successor()
-        except KafkaException as exception:
-            raise self._fatal(exception.args[0], 0.0) from exception
+            error, seconds = cause_of(self._producer, exception.args[0]), time.monotonic() - began
+            if error.code() in FENCED and not self.budget.is_quota_timeout(error, seconds):
+                raise self._fatal(error, seconds) from exception
+        else:
+            if not has_queued_records:
+                return
         self._replace_producer(began)
-        return True
 
     def _replace_producer(self, began: float) -> None:
-        """Abort the current transaction by starting a new producer with the same id, as a restart would.
+        """Start a new producer with the same id, which aborts an open transaction as a restart would.
 
-        After a change of leader, a broker can reject the next sequence number. librdkafka treats that as fatal.
+        That would fence a successor too. So this looks for the traces of one before, and again afterwards.
         """
+        # The open transaction may have offsets, which would hold the answer back.
+        configuration = clients.group_reader(self._settings, self.name) | {"isolation.level": "read_uncommitted"}
+        try:
+            with closing(Consumer(configuration)) as group:
+                self._check_token(group)
+                self._check_no_successor(group)
+        except KafkaException as exception:
+            raise transaction_error(self._settings, self.name, exception.args[0], 0.0) from exception
         self._create_producer()
         try:
             call_with_retries(self._producer.init_transactions, REQUEST_SECONDS)
-            self._check_token()
-            self._check_no_successor()
+            self._check_token(self._group)
+            self._check_no_successor(self._group)
         except KafkaException as exception:
             raise self._fatal(exception.args[0], time.monotonic() - began) from exception
 
@@ -188,9 +197,9 @@ class TransactionalProducer:
         self._producer.flush(REQUEST_SECONDS)
         call_with_retries(self._producer.abort_transaction, REQUEST_SECONDS)
 
-    def _check_token(self) -> None:
+    def _check_token(self, own_group: Consumer) -> None:
         """Check that no successor has replaced the metadata or the run token. It may not have moved any offset yet."""
-        if self.metadata and self.read_metadata() != self.metadata:
+        if self.metadata and clients.committed_metadata(own_group, self._source.names[0]) != self.metadata:
             raise KafkaException(KafkaError(KafkaError._FENCED))
         if self.run_token:
             settings = self._settings
@@ -198,9 +207,9 @@ class TransactionalProducer:
                 if clients.committed_metadata(group, settings.topics.subscriptions) != self.run_token:
                     raise KafkaException(KafkaError(KafkaError._FENCED))
 
-    def _check_no_successor(self) -> None:
+    def _check_no_successor(self, group: Consumer) -> None:
         """Check that the group's offsets are still this job's. Kafka forgets a successor whose id has expired too."""
-        found = self._read_committed(self._partitions)
+        found = self._read_committed(self._partitions, group)
         if any(self.committed.get(place) != offset for place, offset in found.items()):
             raise KafkaException(KafkaError(KafkaError._FENCED))
         if self.committed and not found and time.time() - self._committed_at > LONG_PAUSE_SECONDS:
@@ -215,9 +224,11 @@ class TransactionalProducer:
         positions = [TopicPartition(*self._source.locate(slot), end[slot], *extra) for slot in sorted(end)]
         self._producer.send_offsets_to_transaction(positions, self._group.consumer_group_metadata(), REQUEST_SECONDS)
 
-    def _read_committed(self, partitions: int | Sequence[int]) -> Offsets:
+    def _read_committed(self, partitions: int | Sequence[int], group: Consumer | None = None) -> Offsets:
+        reader = self._group if group is None else group
+
         def read(topic: str, number: int) -> Offsets:
-            return clients.retry_transient(lambda: clients.committed_offsets(self._group, topic, range(number)))
+            return clients.retry_transient(lambda: clients.committed_offsets(reader, topic, range(number)))
 
         counts = zip(self._source.names, [partitions] if isinstance(partitions, int) else partitions, strict=True)
         return self._source.join({topic: read(topic, number) for topic, number in counts})

@@ -23,9 +23,9 @@ from tocsin.stream.formats.rows import Kind
 from tocsin.stream.formats.transaction_parts import Row
 from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record, header_bytes
-from tocsin.stream.kafka.destinations import Rejection
 from tocsin.stream.kafka.output_topics import OutputTopics, describe_removal, generate_key
 from tocsin.stream.kafka.partitioners import partition_of
+from tocsin.stream.kafka.topic_descriptions import Rejection
 
 ROWS_PER_POLL = 10_000
 
@@ -52,6 +52,10 @@ class RecordWriter:
     ----------
     letters
         The number of dead letters written, by source topic and reason.
+    past_retention
+        The number of records written that were older than their topic's retention, by topic.
+    checks
+        The checks of routed records.
     deadline
         The monotonic time after which a wait for the brokers raises `Overdue`.
     waited
@@ -59,9 +63,16 @@ class RecordWriter:
     """
 
     def __init__(
-        self, settings: Settings, topics: OutputTopics, producer: Producer, reports: FailedRecords | None = None
+        self,
+        settings: Settings,
+        topics: OutputTopics,
+        producer: Producer,
+        reports: FailedRecords | None = None,
+        is_task: bool = False,
     ) -> None:
         self.letters: Counter[tuple[str, str]] = Counter()
+        self.past_retention = Counter[str]()
+        self.checks = DestinationChecks(topics, is_task)
         self.deadline, self.waited = math.inf, 0.0
         self._notifications = settings.topics.alert_notifications or settings.topics.notifications
         self._settings = settings
@@ -70,23 +81,22 @@ class RecordWriter:
         self._alert_log = alert_topic_of(settings)
         self._topics = topics
         self._producer = producer
-        self._checks = DestinationChecks(topics)
         self._gates: dict[str, Gate] = {}
         self._reports = FailedRecords() if reports is None else reports
         self._watched_at = 0.0
 
     def begin(self, deadline: float) -> None:
-        """Prepare for a new transaction."""
-        self.deadline, self.waited, self._checks = deadline, 0.0, DestinationChecks(self._topics)
+        """Begin to write a new transaction, for which the `checks` have been prepared."""
+        self.deadline, self.waited = deadline, 0.0
         self._reports.clear()
 
     def blame(self) -> dict[str, str]:
         """Return the destinations that have failed the transaction, each with the cause."""
-        if not self._checks.is_in_use:
+        if not self.checks.is_in_use:
             return {}
         with suppress(KafkaException):
             self._producer.flush(WATCH_SECONDS)  # serves the reports
-        return self._checks.blame(self._reports)
+        return self.checks.blame(self._reports)
 
     def write(self, part: Iterable[Row]) -> list[Row]:
         """Produce the rows that are records, in order, and return the others."""
@@ -127,7 +137,7 @@ class RecordWriter:
         try:
             while True:
                 seconds = max(self.deadline - time.monotonic(), GRACE_SECONDS)
-                is_last = seconds <= WATCH_SECONDS or not self._checks.is_in_use
+                is_last = seconds <= WATCH_SECONDS or not self.checks.is_in_use
                 if not self._producer.flush(seconds if is_last else WATCH_SECONDS):
                     return
                 if is_last:
@@ -155,17 +165,17 @@ class RecordWriter:
                 return
 
     def _watch(self) -> None:
-        """End the wait for a destination that has been deleted. The producer would take it for a new topic."""
-        if self._checks.is_in_use and time.monotonic() - self._watched_at >= WATCH_SECONDS:
+        """End the wait for a destination that has been deleted. The producer would wait for its partitions."""
+        if self.checks.is_in_use and time.monotonic() - self._watched_at >= WATCH_SECONDS:
             self._watched_at = time.monotonic()
-            if blamed := self._checks.blame(self._reports):
+            if blamed := self.checks.blame(self._reports):
                 self._reports.update(blamed)  # the topic may be back when `blame` looks again
                 raise KafkaException(KafkaError(KafkaError._UNKNOWN_TOPIC, next(iter(blamed.values()))))
 
     def _forward(self, key: bytes | None, row: bytes) -> None:
         name, ids, original = split_forwarded(row)
         value, headers, millis, _, _, _ = original
-        topic, max_bytes, earliest, latest, needs_key = self._gates.get(name) or self._open_gate(name)
+        topic, max_bytes, earliest, latest, needs_key, retained_from = self._gates.get(name) or self._open_gate(name)
         if ids is not None and (header := self._settings.notifications.ids_header):
             headers = [*(one for one in headers or () if one[0] != header), (header, ids)]
         if len(row) + len(key or b"") <= max_bytes and earliest <= millis <= latest and not (needs_key and key is None):
@@ -173,13 +183,15 @@ class RecordWriter:
                 self._producer.produce(topic, value, key, -1, None, None, millis, headers)
             except (BufferError, KafkaException):  # the full call waits or records the error
                 self._produce(topic, key, value, headers or [], -1, millis)
+            if 0 < millis < retained_from:
+                self.past_retention[topic] += 1
         else:
             rejection = None if self._may_forward_to(topic) else describe_removal(topic)
             self._route(topic, key, (value, headers, *original[2:]), rejection)
 
     def _open_gate(self, name: str) -> Gate:
         topic = name or self._settings.topics.notifications
-        gate = self._gates[name] = self._checks.gate(topic) if self._may_forward_to(topic) else Gate(topic)
+        gate = self._gates[name] = self.checks.gate(topic) if self._may_forward_to(topic) else Gate(topic)
         return gate
 
     def _may_forward_to(self, topic: str) -> bool:
@@ -189,7 +201,7 @@ class RecordWriter:
         """Place the record as Java's producer would. Unless the job forwards, its partitioner can be another."""
         topic, partition = self._settings.topics.unmatched or "", -1
         if key is not None and self._topics.producer["partitioner"] != JAVA_PARTITIONER:
-            count = self._checks.partitions(topic)
+            count = self.checks.partitions(topic)
             partition = partition_of(key, "murmur2", count) if count else -1
         self._route(topic, key, original, None, partition)
 
@@ -200,13 +212,15 @@ class RecordWriter:
         value, headers, millis, source, place, offset = original
         headers = headers or []
         size = len(key or b"") + len(value or b"") + header_bytes(headers)
-        if rejection := rejection or self._checks.check(topic, size, millis, key is not None):
+        if rejection := rejection or self.checks.check(topic, size, millis, key is not None):
             letter = DeadLetter(key, value, *rejection, source, place, offset, tuple(headers), millis or -1)
             self._write_dead_letter(letter, topic)
             return
-        if self._checks.needs_flush(topic, size):
+        if self.checks.needs_flush(topic, size):
             self.flush()
         self._produce(topic, key, value, headers, partition, millis)
+        if 0 < millis < self.checks.limits(topic).retained_from():
+            self.past_retention[topic] += 1
 
     def _write_row(self, kind: int, key: bytes | None, value: bytes) -> bool:
         """Produce a row if it is a record, and return whether it is."""
@@ -238,7 +252,7 @@ class RecordWriter:
     def _write_notification(self, key: bytes | None, value: bytes, headers: Headers, topic: str = "") -> None:
         topic = topic or self._notifications
         if self._topics.routes and self._topics.permitted.has_by_prefix(topic) and not self._settings.job.forwards:
-            if key is None and self._checks.is_compacted(topic):
+            if key is None and self.checks.limits(topic).is_compacted:
                 key, headers = generate_key(headers)
             self._route(topic, key, (value, headers, 0, topic, -1, -1), None)
         elif (letter := self._topics.rejection(topic, key, value, headers)) is not None:

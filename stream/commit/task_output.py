@@ -32,6 +32,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.budget import PART_OF_TIMEOUT, TransactionBudget
 from tocsin.stream.commit.destination_checks import FailedRecords
+from tocsin.stream.commit.destination_demand import DemandReader
 from tocsin.stream.commit.output import REQUEST_SECONDS
 from tocsin.stream.commit.record_writer import OVERLAP_BYTES, Overdue, RecordWriter
 from tocsin.stream.commit.run_claim import task_id
@@ -44,6 +45,7 @@ from tocsin.stream.formats import rows
 from tocsin.stream.formats.rows import Kind
 from tocsin.stream.formats.transaction_parts import RECORD_KINDS, Row, rows_of
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.destinations import NO_DEMAND, Demand, Unavailable
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.kafka.producer import Producer
 
@@ -109,6 +111,10 @@ class Outcome(msgspec.Struct):
         The next offset and the bytes of a single event whose output the brokers did not acknowledge in time.
     blamed
         The destinations that failed its transaction, each with the cause.
+    unavailable
+        The destinations whose leaders the driver must wait for.
+    past_retention
+        Its number of records that were older than their destination's retention, by destination.
     """
 
     slot: int
@@ -120,6 +126,8 @@ class Outcome(msgspec.Struct):
     budget: TransactionBudget | None = None
     overdue: tuple[int, int] | None = None
     blamed: dict[str, str] = {}
+    unavailable: list[str] = []
+    past_retention: dict[str, int] = {}
 
 
 @dataclass
@@ -136,6 +144,8 @@ class _Part:
         The offset of the boundary after the last records, and whether it has been reached.
     seconds
         The time spent producing them.
+    demand
+        The destinations of those that are still held.
     """
 
     rows: int = 0
@@ -144,6 +154,7 @@ class _Part:
     boundary: int = 0
     is_at_boundary: bool = True
     seconds: float = 0.0
+    demand: Demand = NO_DEMAND
 
 
 class _Overtaken(Exception):
@@ -186,7 +197,8 @@ class PartitionOutput:
         reports = FailedRecords()
         callbacks = reports.configuration(plan.topics) | {"throttle_cb": self._budget.on_throttle}
         self._producer = Producer(_producer_configuration(plan, self._name) | callbacks)
-        self._writer = RecordWriter(settings, plan.topics, self._producer, reports)
+        self._writer = RecordWriter(settings, plan.topics, self._producer, reports, is_task=True)
+        self._demands = DemandReader(settings)
         self._held: list[pa.RecordBatch] = []
         self._summary: list[Row] = []
         self._part = _Part()
@@ -221,7 +233,9 @@ class PartitionOutput:
                 error, self._age()
             ):  # if a successor has fenced it, the next one finds out
                 return [self._time_out(output)]
-            if not error.fatal() and error.code() not in FENCED and (blamed := self._writer.blame()):
+            if isinstance(exception, Unavailable):
+                self.outcome.unavailable = exception.topics
+            elif error.code() not in FENCED and (blamed := self._writer.blame()):
                 self.outcome.blamed = blamed
                 return [self._postpone(next(iter(blamed.values())))]
             self.outcome.error = error.code(), error.str(), self._age()
@@ -261,9 +275,13 @@ class PartitionOutput:
             return
         part, kind = self._part, batch.column(0)[-1].as_py()
         if kind in RECORD_KINDS:
-            if part.sections and part.is_at_boundary and part.size + batch.nbytes > self._budget.limit:
+            demand = self._demands.of_batches([batch])
+            is_full = part.size + batch.nbytes > self._budget.limit
+            needs_descriptions = self._opened is not None and self._writer.checks.uncovered(demand)
+            if part.sections and part.is_at_boundary and (is_full or needs_descriptions):
                 self._commit_part(self._boundary)
                 part = self._part
+            part.demand = part.demand.join(demand)
             part.size, part.sections = part.size + batch.nbytes, part.sections + part.is_at_boundary
             part.is_at_boundary = False
         elif kind == Kind.COMMIT_BOUNDARY:
@@ -282,14 +300,17 @@ class PartitionOutput:
 
     def _write(self) -> None:
         """Produce the held rows, opening a transaction if necessary."""
-        began = time.monotonic()
+        began, demand, self._part.demand = time.monotonic(), self._part.demand, NO_DEMAND
         if self._opened is None:
             if (found := self._found.result()) > self.outcome.offset:
                 self.outcome.offset = found
                 raise _Overtaken
+            self._writer.checks.prepare(demand)
             self._producer.begin_transaction()
             self._opened = time.monotonic()
             self._writer.begin(self._budget.deadline(self._opened, is_last=self._spacing == 1))
+        else:  # a transaction cannot end inside an event
+            self._writer.checks.extend(demand)
         producing = time.monotonic()
         for batch in self._held:
             self._summary += self._writer.write(rows_of(batch))
@@ -314,6 +335,7 @@ class PartitionOutput:
         budget.record_commit(part.size, part.seconds + seconds, self._writer.waited, offset - self.outcome.offset)
         self._opened, self._part = None, _Part()
         self.outcome.offset, self.outcome.letters = offset, Counter(self._writer.letters)
+        self.outcome.past_retention = dict(self._writer.past_retention)
         self.outcome.seconds += seconds
         failpoints.reach("task.committed")
 

@@ -5,9 +5,11 @@ from __future__ import annotations
 from confluent_kafka import KafkaError, KafkaException, Producer
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.common import deadline
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.acls import check_acls
+from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.errors import as_acl_error
 
 FENCED = (KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH)
@@ -17,6 +19,10 @@ TOO_LARGE = (
     "; max.message.bytes of the notifications or dead-letter topic is below the producer's limit: raise it, or set "
     '"message.max.bytes" in [kafka.client] to the lower of the two'
 )
+
+_TIMEOUTS = (KafkaError._TIMED_OUT, KafkaError._MSG_TIMED_OUT, KafkaError.CONCURRENT_TRANSACTIONS)
+
+EXPLAIN_SECONDS = 5.0
 
 
 class Fenced(TocsinError):
@@ -42,12 +48,14 @@ def transaction_error(settings: Settings, name: str, error: KafkaError, seconds:
         if (missing := _denied(settings, name, error)) is not None:
             return missing
         remedy = TOO_LARGE if error.code() == KafkaError.MSG_SIZE_TOO_LARGE else ""
+        if has_timed_out or error.retriable() or error.code() in _TIMEOUTS:
+            remedy += _blockage(settings)
         return TocsinError(f"the Kafka transaction of {name} failed: {error.str()} ({error.name()}){remedy}")
     if has_timed_out:
         return Fenced(
             f"Kafka aborted the transaction of {name}: it took {seconds:.0f} s, longer than "
             f"job.transaction_timeout_ms; restart the job to replay the micro-batch, and raise the setting if this "
-            f"happens often"
+            f"happens often{_blockage(settings)}"
         )
     return fenced_error(settings, name)
 
@@ -70,13 +78,19 @@ def overdue_error(settings: Settings, name: str, content: str, size: int) -> Toc
     return TocsinError(
         f"Kafka did not acknowledge {content} ({size:,} bytes) from {name} within job.transaction_timeout_ms = "
         f"{settings.job.transaction_timeout_ms}; raise that setting or the brokers' quota (producer_byte_rate), or "
-        f"check that the brokers are healthy"
+        f"check that the brokers are healthy{_blockage(settings)}"
     )
 
 
 def describe_output(topic: str, partition: int, next_offset: int) -> str:
     """Name the output of the source record before an offset."""
     return f"the output of the record at offset {next_offset - 1} of partition {partition} of {topic}"
+
+
+def _blockage(settings: Settings) -> str:
+    """Return a further clause for the message of a timeout, if a destination may have caused it."""
+    with deadline.within(EXPLAIN_SECONDS):
+        return "".join(f"; {sentence}" for sentence in explain_blockage(settings))
 
 
 def _denied(settings: Settings, name: str, error: KafkaError) -> TocsinError | None:

@@ -93,6 +93,13 @@ class Topics(msgspec.Struct, frozen=True, kw_only=True):
         TopicName | None,
         Meta(description="Topic for alerts if job.emit is forward. Unset: such a job rejects alert policies."),
     ] = None
+    leader_wait_seconds: Annotated[
+        Seconds,
+        Meta(
+            description="How long the job waits for a destination that has no leader. Its records then become dead "
+            "letters until it is back. Keep this above the time that the brokers need for a failover."
+        ),
+    ] = 60.0
 
     @property
     def notification_topics(self) -> tuple[str, ...]:

@@ -61,7 +61,7 @@ class BatchWatch:
             warning = self._context.state.stalls.observe(query, batch, output.committed, steps + output.budget.steps)
             if warning is not None:
                 self._context.log(warning)
-        self._report_delays([text for query, output, _ in watched for text in output.budget.describe(query)])
+        self._report_delays([text for _, output, _ in watched for text in output.describe_delays()])
         if describe_outage() is not None:  # that wait has its own limit
             progress.restart_timeouts()
         indexing, self._indexing = self._indexing, (progress.activity, progress.steps)

@@ -17,6 +17,7 @@ from tocsin.stream.config.log_format import report_error
 from tocsin.stream.config.query_names import EVENTS
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.driver.active_run import ActiveRun, Tenure
+from tocsin.stream.driver.blockage_watch import BlockageWatch
 from tocsin.stream.driver.context import READY_FILE, JobContext
 from tocsin.stream.driver.standby_run import StandbyRun
 from tocsin.stream.kafka import clients
@@ -94,7 +95,7 @@ class Job:
                 check_output_topics(settings, context.log)
                 self._compile()
                 if not context.stop.requested:
-                    with context.counts:
+                    with context.counts, BlockageWatch(context):
                         self._run(ends, damage)
 
     @contextmanager

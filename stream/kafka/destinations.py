@@ -1,130 +1,293 @@
-"""Describes the topics that a job routes to, so that a record which one would reject can become a dead letter.
+"""Owns the state of the topics that a job routes to, so that a record which one would reject can become a dead letter.
 
-A single rejected record fails its whole transaction, and with it the records of every other topic.
+A single rejected record fails its whole transaction, and with it the records of every other topic. A partition without
+a leader is worse: once a transaction has added it, Kafka can neither commit nor abort until the leader is back.
+
+1. Before a transaction opens, `Destinations.prepare` describes all of its topics together, and waits for their leaders.
+2. A description can be outdated, and the transaction then fails or hangs. The topics at fault are *blamed*, and the
+   transaction is repeated with new descriptions.
+3. A topic that is blamed twice rejects records for a cause that its description does not show. The next attempt turns
+   all of its records into dead letters, so every attempt either commits or brings that nearer.
+
+The driver makes all decisions. A task gets a copy of them, and reports the topics to wait for and those to blame.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+import uuid
+from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple
 
-from confluent_kafka import KafkaError, KafkaException, TopicCollection
-from confluent_kafka.admin import AclOperation, AdminClient, ConfigResource, ResourceType
+from confluent_kafka import KafkaError, KafkaException
 
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.topic_descriptions import UNLIMITED, Destination, Rejection, TopicDescriptions, TopicLimits
 
-UNLIMITED = 2**63 - 1
+BATCH_BYTES, RECORD_BYTES = 61, 36
+"""The framing of a record batch, and the most that a record needs besides its headers."""
 
-CLOCK_MARGIN_MS = 5_000
-"""A timestamp this close to a topic's limit, or within a tenth of the limit if that is less, counts as beyond it. The
-broker checks it later, and by its own clock."""
+SPARE_BYTES = 300
+"""What the name of the header with the ids can add to the size of a row."""
 
-_MISSING = (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError.TOPIC_EXCEPTION)
+DESCRIPTION_SECONDS, LIMITS_SECONDS = 5.0, 60.0
+"""How long the description of a sound topic is used, and the limits in it if they reject nothing."""
+
+SETTLE_SECONDS = 0.25
+"""A broker learns of a new topic a moment after its creation. So topics that are missing for the first time are looked
+up again after a pause."""
+
+QUICK_SECONDS, PATIENT_SECONDS = 1.0, 5.0
+"""The time for a leader to answer: at first, and while it is waited for."""
+
+POLL_SECONDS = 0.25
+
+MAX_BLAMES = 2
+"""A topic that fails this many attempts at one transaction gets none of its records."""
+
+MAX_PRODUCERS = 4
+
+_descriptions: dict[str, TopicDescriptions] = {}
+"""This process's descriptions for the latest few instances of `Destinations`. They outlive a task's copy."""
 
 
-class Rejection(NamedTuple):
-    """The reason code and the message of a dead letter."""
-
-    reason: str
-    message: str
-
-
-class Destination(NamedTuple):
-    """What a topic accepts. The defaults stand for a configuration that the job may not read.
+class Demand(NamedTuple):
+    """The topics of some records, and the extremes among all those records.
 
     Attributes
     ----------
-    problem
-        Why it accepts nothing.
-    max_bytes
-        Its ``max.message.bytes``, which limits a batch of records.
-    before_ms, after_ms
-        How far a timestamp may be in the past and in the future.
+    size
+        At least the size of the largest row with its key.
+    earliest, latest
+        The range of the timestamps.
     """
 
-    problem: Rejection | None = None
-    partitions: int = 0
-    max_bytes: int = UNLIMITED
-    before_ms: int = UNLIMITED
-    after_ms: int = UNLIMITED
-    is_compacted: bool = False
+    topics: frozenset[str] = frozenset()
+    size: int = 0
+    earliest: int = UNLIMITED
+    latest: int = -UNLIMITED
+    lacks_key: bool = False
 
-    def timestamps(self) -> tuple[int, int]:
-        """Return the earliest and the latest timestamp that it accepts now."""
-        now = time.time_ns() // 1_000_000
-        before, after = (limit - min(limit // 10, CLOCK_MARGIN_MS) for limit in (self.before_ms, self.after_ms))
-        return now - before, now + after
+    def join(self, other: Demand) -> Demand:
+        """Return the demand of the records of both."""
+        return Demand(
+            self.topics | other.topics,
+            max(self.size, other.size),
+            min(self.earliest, other.earliest),
+            max(self.latest, other.latest),
+            self.lacks_key or other.lacks_key,
+        )
+
+    def may_exceed(self, limits: TopicLimits) -> bool:
+        """Return whether these limits might reject one of the records."""
+        earliest, latest = limits.timestamps()
+        return (
+            BATCH_BYTES + RECORD_BYTES + SPARE_BYTES + self.size > limits.max_bytes
+            or self.earliest < earliest
+            or self.latest > latest
+            or (self.lacks_key and limits.is_compacted)
+        )
+
+
+NO_DEMAND = Demand()
+
+
+class Outage(NamedTuple):
+    """The brokers that a topic lacks, and the seconds for which the job has waited for them."""
+
+    brokers: frozenset[int]
+    waited: float
+
+
+class Unavailable(KafkaException):
+    """Some topics have no leader, and the caller may not wait any longer."""
+
+    def __init__(self, outages: Mapping[str, Outage]) -> None:
+        self.topics = list(outages)
+        brokers = frozenset[int]().union(*(outage.brokers for outage in outages.values()))
+        super().__init__(KafkaError(KafkaError.LEADER_NOT_AVAILABLE, _describe_outage(self.topics, brokers)))
 
 
 class Destinations:
-    """The descriptions of topics, which are fetched at their first use and then only on request.
+    """The state of one producer's destinations. One thread at a time may use it, but any may call `describe_outages`.
 
     Attributes
     ----------
-    known, fetched_at
-        The descriptions, and the monotonic time of each.
-    generation
-        For the caller to tell whether all of them are outdated.
+    sleep
+        Waits between two looks for a leader. It may raise to end the wait.
     """
 
-    def __init__(self, configuration: clients.Configuration) -> None:
-        self.known: dict[str, Destination] = {}
-        self.fetched_at: dict[str, float] = {}
-        self.generation = 0
-        self._admin = AdminClient(configuration)
+    def __init__(self, settings: Settings, configuration: clients.Configuration) -> None:
+        topics = settings.topics
+        self.sleep: Callable[[float], None] = time.sleep
+        self._configuration = configuration
+        self._patience = topics.leader_wait_seconds
+        self._dead_letters = topics.dead_letters
+        self._own = {topics.notifications, topics.unmatched}
+        self._token = uuid.uuid4().hex
+        self._outages: dict[str, Outage] = {}
+        self._blamed: dict[str, list[str]] = {}
 
-    def refresh(self, topics: Collection[str], seconds: float | None = None) -> None:
-        """Fetch descriptions, retrying transient errors for ``seconds``. Raise ``KafkaException`` after that."""
-        if topics:
-            self.known |= clients.retry_transient(lambda: self._describe(list(topics)), seconds)
-            self.fetched_at |= dict.fromkeys(topics, time.monotonic())
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self) | {"sleep": time.sleep}
 
-    def _describe(self, topics: list[str]) -> dict[str, Destination]:
-        admin, timeout = self._admin, clients.REQUEST_SECONDS
-        admin.poll(0)  # or its log lines would pile up
-        answers = admin.describe_topics(
-            TopicCollection(topics), include_authorized_operations=True, request_timeout=timeout
-        )
-        resources = [ConfigResource(ResourceType.TOPIC, topic) for topic in topics]
-        configs = admin.describe_configs(resources, request_timeout=timeout)
-        return {one.name: _read_answers(one.name, answers[one.name], configs[one]) for one in resources}
+    def prepare(self, demand: Demand, is_task: bool = False) -> dict[str, Destination]:
+        """Return the descriptions for a transaction that is about to open. No rejection rests on an earlier one.
+
+        The driver also looks whether earlier outages have ended, so that the next one gets its own wait.
+
+        Raises
+        ------
+        Unavailable
+            A task has to leave the wait to the driver, or the topic of the dead letters has no leader either.
+        KafkaException
+            The brokers do not respond.
+        """
+        watched = demand.topics if is_task else demand.topics.union(self._outages)
+        if not watched:
+            return {}
+        end, timeout = time.monotonic() + self._patience + clients.RETRY_SECONDS, QUICK_SECONDS
+        while True:
+            self._refresh(demand, watched)
+            began = time.monotonic()  # a wait for the whole cluster does not count
+            self._update_outages(watched, timeout)
+            awaited = {
+                topic: outage
+                for topic, outage in self._outages.items()
+                if topic in demand.topics and outage.waited < self._patience
+            }
+            if not awaited:
+                return {topic: self._judge(topic) for topic in demand.topics}
+            if time.monotonic() > end or (is_task and timeout == PATIENT_SECONDS):
+                raise Unavailable(awaited)
+            timeout = PATIENT_SECONDS
+            if not is_task:
+                self.sleep(POLL_SECONDS)
+                self._count_wait(time.monotonic() - began)
+
+    def find_changed(self, ids: Mapping[str, str]) -> dict[str, str]:
+        """Return the cause for each topic that has closed, or no longer has its id. Without an answer, none has."""
+        with suppress(KafkaException):
+            self._descriptions.refresh(ids, seconds=0)
+            found = {topic: self._descriptions.known[topic] for topic in ids}
+            return {
+                topic: one.problem.message if one.problem else f"the topic {topic} was deleted and created again"
+                for topic, one in found.items()
+                if one.topic_id != ids[topic]
+            }
+        return {}
+
+    def blame(self, causes: Mapping[str, str]) -> None:
+        """Record that these topics have failed a transaction."""
+        for topic, cause in causes.items():
+            self._blamed.setdefault(topic, []).append(cause)
+
+    def refusal(self, topic: str) -> str:
+        """Return the cause if a topic has failed too many attempts to get a further one, otherwise an empty string."""
+        causes = self._blamed.get(topic, [])
+        return causes[-1] if len(causes) >= MAX_BLAMES else ""
+
+    def forgive(self) -> None:
+        """Give all topics a new chance, after a commit."""
+        self._blamed.clear()
+
+    def describe_outages(self) -> list[str]:
+        """Return a sentence for each outage, with the topics that it affects."""
+        groups: dict[tuple[frozenset[int], bool], list[str]] = {}
+        for topic, outage in self._outages.copy().items():
+            groups.setdefault((outage.brokers, outage.waited < self._patience), []).append(topic)
+        waiting = f"all output waits for up to {self._patience:g} s (topics.leader_wait_seconds)"
+        ended = "the records become dead letters until that ends"
+        return [
+            f"{_describe_outage(topics, brokers)}; {waiting if is_awaited else ended}"
+            for (brokers, is_awaited), topics in groups.items()
+        ]
+
+    @property
+    def _descriptions(self) -> TopicDescriptions:
+        if (found := _descriptions.get(self._token)) is None:
+            for token in list(_descriptions)[:-MAX_PRODUCERS]:
+                _descriptions.pop(token, None)
+            found = _descriptions[self._token] = TopicDescriptions(self._configuration)
+        return found
+
+    def _refresh(self, demand: Demand, watched: frozenset[str]) -> None:
+        """Describe the topics that are new, outdated or in trouble."""
+        descriptions = self._descriptions
+        before = {topic: descriptions.known[topic] for topic in watched if topic in descriptions.known}
+        closed = {topic for topic, found in before.items() if found.problem}
+        doubted = {
+            *(topic for topic, found in before.items() if topic in demand.topics and demand.may_exceed(found.limits)),
+            *descriptions.older_than(LIMITS_SECONDS, watched, of_limits=True),
+            *watched.intersection(self._blamed),
+        }
+        troubled = {topic for topic, found in before.items() if found.absent or topic in self._outages}
+        due = closed | doubted | troubled | descriptions.older_than(DESCRIPTION_SECONDS, watched)
+        descriptions.refresh(due | {self._dead_letters} if self._outages else due, doubted)
+        if newly_closed := [topic for topic in due - closed if descriptions.known[topic].problem]:
+            time.sleep(SETTLE_SECONDS)
+            descriptions.refresh(newly_closed)
+
+    def _update_outages(self, watched: frozenset[str], timeout: float) -> None:
+        """Find the topics that take no records. Those that lack the same brokers share one wait."""
+        known, topics = self._descriptions.known, watched - self._own
+        silent = self._descriptions.find_silent([topic for topic in topics if not known[topic].absent], timeout)
+        lacking = {
+            topic: known[topic].absent or frozenset(silent & known[topic].sole_leaders.keys()) for topic in topics
+        }
+        outages = {topic: outage for topic, outage in self._outages.items() if lacking.get(topic, True)}
+        earlier = set(outages.values())
+        for topic, brokers in lacking.items():
+            if brokers:
+                shared = [outage.waited for outage in earlier if brokers <= outage.brokers]
+                own = outages[topic].waited if topic in outages else 0.0
+                outages[topic] = Outage(brokers, max([own, *shared]))
+        self._outages = outages
+
+    def _count_wait(self, seconds: float) -> None:
+        """Add to the waits, unless the job's own topics have an outage too. Then no single topic is at fault."""
+        own = self._descriptions.known.get(self._dead_letters)
+        if own is None or not own.absent:
+            self._outages = {topic: Outage(one.brokers, one.waited + seconds) for topic, one in self._outages.items()}
+
+    def _judge(self, topic: str) -> Destination:
+        if (outage := self._outages.get(topic)) is None:
+            return self._descriptions.known[topic]
+        message = f"{_describe_outage([topic], outage.brokers)}; once that has ended, replay this dead letter"
+        return Destination(Rejection("destination.unavailable", message))
 
 
-def _read_answers(topic: str, description: Any, config: Any) -> Destination:
-    """Wait for the two futures of a topic."""
-    try:
-        found = description.result()
-    except KafkaException as error:
-        if error.args[0].code() in _MISSING:
-            message = f"the topic {topic} does not exist; create it, and replay this dead letter"
-            return Destination(Rejection("destination.missing", message))
-        if error.args[0].code() == KafkaError.TOPIC_AUTHORIZATION_FAILED:
-            return _denied(topic)
-        raise
-    if found.authorized_operations is not None and AclOperation.WRITE not in found.authorized_operations:
-        return _denied(topic)
-    try:
-        entries = {name: entry.value for name, entry in config.result().items()}
-    except KafkaException as error:
-        if error.args[0].code() in clients.TRANSIENT_ERRORS:
-            raise
-        entries = {}  # the job does not require the permission DescribeConfigs
-    return _with_config(len(found.partitions), entries)
+def explain_blockage(settings: Settings) -> list[str]:
+    """Return a sentence that names the destinations which could keep a transaction from ending, if there are any.
+
+    A later run does not know what the transaction has written, so this asks for all topics. A failure finds none.
+    """
+    permitted = settings.permitted_topics
+    if not (settings.job.forwards or permitted.prefixes):
+        return []
+    with suppress(KafkaException, TocsinError):
+        descriptions = TopicDescriptions(clients.common(settings))
+        descriptions.refresh([topic for topic in descriptions.list_degraded() if topic in permitted], seconds=0)
+        if absent := {topic: found.absent for topic, found in descriptions.known.items() if found.absent}:
+            return [
+                f"{_describe_outage(absent, frozenset[int]().union(*absent.values()))}; if that began during a "
+                f"transaction, Kafka completes no other until the broker is back or the topic is deleted"
+            ]
+    return []
 
 
-def _denied(topic: str) -> Destination:
-    message = f"the job may not write to the topic {topic}; grant it Write on the topic, and replay this dead letter"
-    return Destination(Rejection("destination.denied", message))
+def name_topics(topics: Collection[str], most: int = 5) -> str:
+    """Return ``the topic a``, or ``the topics a, b`` with the number of those beyond the first ``most``."""
+    rest = f" and {len(topics) - most:,} more" if len(topics) > most else ""
+    return f"the topic{'s' * (len(topics) > 1)} {', '.join(sorted(topics)[:most])}{rest}"
 
 
-def _with_config(partitions: int, entries: Mapping[str, str | None]) -> Destination:
-    def limit(*names: str) -> int:
-        return min(int(entries.get(name) or UNLIMITED) for name in names)
-
-    before = after = UNLIMITED
-    if entries.get("message.timestamp.type") != "LogAppendTime":
-        either = "message.timestamp.difference.max.ms"  # until Kafka 4.0
-        before, after = (limit(f"message.timestamp.{side}.max.ms", either) for side in ("before", "after"))
-    is_compacted = "compact" in (entries.get("cleanup.policy") or "")
-    return Destination(None, partitions, limit("max.message.bytes"), before, after, is_compacted)
+def _describe_outage(topics: Collection[str], brokers: Collection[int]) -> str:
+    numbers = ", ".join(map(str, sorted(brokers)))
+    return (
+        f"{name_topics(topics)} {'has' if len(topics) == 1 else 'have'} a partition without a leader or with too few "
+        f"replicas, for lack of broker{'s' * (len(brokers) > 1)} {numbers}"
+    )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -17,7 +16,8 @@ from tocsin.stream.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.dead_letter_record import Headers, header_bytes, record_bytes
-from tocsin.stream.kafka.destinations import Destinations, Rejection
+from tocsin.stream.kafka.destinations import Destinations
+from tocsin.stream.kafka.topic_descriptions import Rejection
 
 MIN_BYTES = 1_000
 """The lowest usable ``max.message.bytes``. A dead letter's headers must fit."""
@@ -29,14 +29,6 @@ GENERATED_KEY = "tocsin.generated_key"
 """The header of a record that had no key, and was given one because its topic is compacted."""
 
 NOT_PERMITTED = "notification.topic_not_permitted"
-
-MAX_BLAMES = 2
-"""A topic that fails this many attempts at one transaction gets none of its records."""
-
-MAX_PRODUCERS = 4
-
-_destinations: dict[str, Destinations] = {}
-"""This process's descriptions of topics, for the latest few instances of `OutputTopics`."""
 
 
 class TopicConfig(NamedTuple):
@@ -92,7 +84,9 @@ class OutputTopics:
     permitted
         The topics that a subscription may name.
     routes
-        Whether the job writes to topics that can reject records; see `tocsin.stream.commit.destination_checks`.
+        Whether the job writes to topics that can reject records.
+    destinations
+        The state of those topics.
     """
 
     def __init__(self, settings: Settings, producer: clients.Configuration) -> None:
@@ -100,9 +94,7 @@ class OutputTopics:
         self.permitted = settings.permitted_topics
         self.routes = bool(settings.job.forwards or settings.topics.unmatched or self.permitted.prefixes)
         self._listed = frozenset(self.permitted.names)
-        self._admin = clients.common(settings) if self.routes else {}
-        self._token, self._generation = uuid.uuid4().hex, 0
-        self._blamed: dict[str, list[str]] = {}
+        self.destinations = Destinations(settings, clients.common(settings) if self.routes else {})
         configs = _describe(settings)
         self._compacted = {topic for topic, config in configs.items() if config.compacted}
         own = int(producer["message.max.bytes"])
@@ -112,32 +104,6 @@ class OutputTopics:
         self.record_bytes = {topic: record_bytes(limit) for topic, limit in limits.items()}
         batch = min(int(producer.get("batch.size", DEFAULT_BATCH_BYTES)), *self.record_bytes.values())
         self.producer = producer | {"batch.size": batch}
-
-    def destinations(self) -> Destinations:
-        """Return this process's descriptions of topics, which outlive the copy of this object that a task gets."""
-        if (found := _destinations.get(self._token)) is None:
-            for token in list(_destinations)[:-MAX_PRODUCERS]:
-                _destinations.pop(token, None)
-            found = _destinations[self._token] = Destinations(self._admin)
-        if found.generation < self._generation:
-            found.refresh(list(found.known))
-            found.generation = self._generation
-        return found
-
-    def blame(self, causes: Mapping[str, str]) -> None:
-        """Record that these topics have failed a transaction. Each process will describe its topics again."""
-        self._generation += bool(causes)
-        for topic, cause in causes.items():
-            self._blamed.setdefault(topic, []).append(cause)
-
-    def refusal(self, topic: str) -> str:
-        """Return the cause if a topic has failed too many attempts to get a further one, otherwise an empty string."""
-        causes = self._blamed.get(topic, [])
-        return causes[-1] if len(causes) >= MAX_BLAMES else ""
-
-    def forgive(self) -> None:
-        """Give all topics a new chance, after a commit."""
-        self._blamed.clear()
 
     def rejection(self, topic: str, key: bytes | None, value: bytes, headers: Headers) -> DeadLetter | None:
         """Return the dead letter that replaces a notification if it cannot be written to its topic, otherwise None."""

@@ -71,6 +71,8 @@ class JobState:
         With ``job.standby``, "active" or "standby".
     jvm_silence
         Returns the seconds for which Spark's JVM has not answered.
+    blockages
+        Further `Health.output_delays`, which name the destinations that may block the job.
     """
 
     def __init__(
@@ -84,6 +86,7 @@ class JobState:
         self.stalls = StallDetector(stall_seconds, instruments)
         self.alert_delays: list[str] = []
         self.output_delays: list[str] = []
+        self.blockages: list[str] = []
         self.role = ""
         self.jvm_silence: Callable[[], float] = lambda: 0.0
         self._silence_limit = min(stall_seconds, silence_seconds)
@@ -125,7 +128,8 @@ class JobState:
             state = f"{state}; {redact(outage)}"
         identity = self._job, os.getpid(), self._version
         ready, stalled = alive and self._ready, max(self.stalls.seconds(), self._held_up_seconds())
-        return Health(*identity, state, alive, ready, stalled, self.alert_delays, self.role, self.output_delays)
+        delays = self.output_delays + self.blockages
+        return Health(*identity, state, alive, ready, stalled, self.alert_delays, self.role, delays)
 
     def _held_up_seconds(self) -> float:
         """Return for how long a silent JVM has kept micro-batches from starting. A standby has none."""

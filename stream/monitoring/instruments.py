@@ -131,6 +131,11 @@ class Instruments:
             "Valid events that matched nothing. Counted only when forwarding, or with topics.unmatched.",
             registry=registry,
         )
+        self._past_retention = Counter(
+            "tocsin_records_past_retention",
+            "Forwarded or unmatched records that were older than the retention of the topic that they were written to.",
+            registry=registry,
+        )
         self._dead_letters = Counter(
             "tocsin_dead_letters",
             "Records written to the dead-letter topic, by source topic and reason code.",
@@ -230,6 +235,7 @@ class Instruments:
     def transaction(self, query: str, committed: CommitResult) -> None:
         """Count a committed transaction and its dead letters."""
         self._transactions.labels(query).observe(committed.seconds)
+        self._past_retention.inc(sum(committed.past_retention.values()))
         for (topic, reason), count in committed.dead_letters.items():
             self._dead_letters.labels(topic, reason).inc(count)
 

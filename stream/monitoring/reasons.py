@@ -39,7 +39,7 @@ _CODES: Final = {
     "weights": "length range position conflict sum",
     "registry": "schema_unknown schema_invalid unavailable",
     "notification": "too_large topic_not_permitted",
-    "destination": "missing denied too_large timestamp no_key rejected",
+    "destination": "missing denied too_large timestamp no_key rejected unavailable",
     "record": "unforeseen",
 }
 """The second parts of the codes in ``docs/records.md``, by their first part."""

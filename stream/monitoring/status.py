@@ -25,6 +25,7 @@ from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.errors import BrokersUnreachable
 from tocsin.stream.monitoring.endpoint import Health
 from tocsin.stream.monitoring.instances import Instance, list_instances
@@ -155,6 +156,8 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
             if settings.job.standby or status.role:
                 with clients.BrokerMetadata(settings) as ends:
                     status.instances = list_instances(settings, ends)
+            if health is None:  # otherwise the job has told
+                status.output_delays = explain_blockage(settings)
     except TocsinError as error:
         status.kafka = str(error)
         if status.alive and isinstance(error, BrokersUnreachable):

@@ -24,6 +24,7 @@ from tocsin.stream.counts.recorder import MatchRecorder
 from tocsin.stream.formats import rows, spool
 from tocsin.stream.formats.rows import Kind
 from tocsin.stream.monitoring.ratification import FindingLog
+from tocsin.stream.monitoring.retention import RetentionLog
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.match_passes import MatchPasses
@@ -62,6 +63,7 @@ class EventBatches(QueryBatches):
     limit: int | None = None
     pin: RunPin | None = None
     cleaner: spool.Cleaner = field(default_factory=spool.Cleaner)
+    retention: RetentionLog | None = None
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Match and commit one micro-batch; safe to run again. The numbers are the steps of ``docs/protocol.md``."""
@@ -98,6 +100,8 @@ class EventBatches(QueryBatches):
             self.counts.record(rows.values_of(results, Kind.MATCH_COUNTS))
         if self.findings is not None:
             self.findings.write(rows.all_findings(results))
+        if self.retention is not None:
+            self.retention.write(committed.past_retention)
         matched = done - round(1e9 * committed.seconds)
         self.metrics.matched(
             rows.total_counts(results),

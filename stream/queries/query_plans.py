@@ -24,6 +24,7 @@ from tocsin.stream.kafka.acknowledged import AcknowledgedEnd
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.monitoring.ratification import FindingLog
+from tocsin.stream.monitoring.retention import RetentionLog
 from tocsin.stream.queries.batch_size import MIN_EVENTS, BatchSize
 from tocsin.stream.queries.batches import BatchFunction
 from tocsin.stream.queries.event_query import EventBatches
@@ -205,7 +206,9 @@ class QueryPlans:
             limit=job.max_events_per_batch,
             findings=FindingLog(self.settings, self.say),
             pin=self.pin,
+            retention=RetentionLog(self.say),
         )
+        prepared.events_output.topics.destinations.sleep = prepared.progress.sleep  # which a stop interrupts
         if self.alerts is not None:
             self.alerts.on_tick = batches.end_idle_round
         limit = job.max_events_per_batch or MIN_EVENTS

@@ -10,7 +10,7 @@ from functools import partial
 
 import msgspec
 import pyarrow as pa
-from confluent_kafka import KafkaError
+from confluent_kafka import KafkaError, KafkaException
 
 from tocsin._compat.retirement import RetiredMethod, keep_names
 from tocsin.schemas.errors import TocsinError
@@ -26,6 +26,7 @@ from tocsin.stream.config.settings import Settings
 from tocsin.stream.formats import rows
 from tocsin.stream.formats.rows import Kind
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.destinations import Demand
 from tocsin.stream.queries.match_passes import MatchPasses
 
 SMALL_BYTES = 4_000_000
@@ -110,6 +111,7 @@ class TaskCommits:
         source, committed = SourceTopics(self._settings.topics.event_topics), self._output.committed
         start = {source.locate(slot): committed.get(slot, 0) for slot in end}
         with self._output.delegated(), watching_tasks(self._group, start, self._output.budget):
+            self._await_leaders([])
             for results in passes.each(self._committing(progress, end)):
                 self._settle(progress, results)
         return self._complete(progress, end, marker)
@@ -133,7 +135,7 @@ class TaskCommits:
         return partial(commit_partition, plan)
 
     def _complete(self, progress: _Progress, end: Offsets, marker: Callable[[], Rows]) -> tuple[Rows, CommitResult]:
-        self._output.topics.forgive()
+        self._output.topics.destinations.forgive()
         if self._output.covers(end):
             failpoints.reach("events.committed")
             self._output.keep_alive()  # under load the supervisor may never find the producer free
@@ -142,7 +144,8 @@ class TaskCommits:
         self._event_bytes = sum(outcome.size for outcome in progress.outcomes) / progress.events
         letters = sum((Counter(outcome.letters) for outcome in progress.outcomes), Counter[tuple[str, str]]())
         seconds = max((outcome.seconds for outcome in progress.outcomes), default=0.0)
-        return progress.summaries, CommitResult(seconds, letters)
+        past_retention = sum((Counter(outcome.past_retention) for outcome in progress.outcomes), Counter[str]())
+        return progress.summaries, CommitResult(seconds, letters, past_retention)
 
     def _settle(self, progress: _Progress, results: Sequence[pa.RecordBatch]) -> None:
         """Record what a pass has committed, and prepare the next pass of the partitions that failed."""
@@ -150,7 +153,8 @@ class TaskCommits:
         progress.head_starts.clear()
         outcomes = list(map(_outcome_decoder.decode, rows.values_of(results, Kind.OUTCOME)))
         self._output.budget.adopt([outcome.budget for outcome in outcomes if outcome.budget is not None])
-        self._output.topics.blame({topic: cause for outcome in outcomes for topic, cause in outcome.blamed.items()})
+        blamed = {topic: cause for outcome in outcomes for topic, cause in outcome.blamed.items()}
+        self._output.topics.destinations.blame(blamed)
         for outcome in outcomes:
             progress.outcomes.append(outcome)
             if outcome.offset > self._output.committed.get(outcome.slot, 0):
@@ -166,7 +170,16 @@ class TaskCommits:
                     progress.head_starts[outcome.slot] = HEAD_START_PASSES * (time.monotonic() - progress.pass_began)
                 progress.failures[outcome.slot] += 1
                 self._recover(outcome.slot, *outcome.error, is_last=progress.failures[outcome.slot] >= ATTEMPTS)
+        if unavailable := [topic for outcome in outcomes for topic in outcome.unavailable]:
+            self._await_leaders(unavailable)
         progress.pass_began = time.monotonic()
+
+    def _await_leaders(self, topics: list[str]) -> None:
+        """Wait for these destinations on behalf of all tasks, and look whether earlier outages have ended."""
+        try:
+            self._output.topics.destinations.prepare(Demand(frozenset(topics)))
+        except KafkaException as exception:
+            raise transaction_error(self._settings, self._output.name, exception.args[0], 0.0) from exception
 
     def _overdue_error(self, slot: int, offset: int, size: int) -> TocsinError:
         place = SourceTopics(self._settings.topics.event_topics).locate(slot)

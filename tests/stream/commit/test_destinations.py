@@ -21,12 +21,18 @@ from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.routing import Record, as_record, draw_records
 from tests.support.waiting import wait_for
 from tocsin.stream.client.dead_letters import decode_dead_letter
+from tocsin.stream.commit import task_output
+from tocsin.stream.commit.budget import SLOW
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.commit.record_writer import RecordWriter
 from tocsin.stream.commit.run_claim import RunClaim
 from tocsin.stream.formats import rows
 from tocsin.stream.formats.rows import Kind
+from tocsin.stream.kafka import destinations
+from tocsin.stream.kafka.destinations import Demand
 from tocsin.stream.kafka.partitioners import partition_of
+from tocsin.stream.kafka.producer import Producer
+from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.queries.task_commits import TaskCommits
 
@@ -56,8 +62,8 @@ class Router:
             self.tasks = TaskCommits(settings, self.output, claim, 0)
         return closing(self.output)
 
-    def create(self, **configs):
-        new = [NewTopic(self.prefix + name, 3, 1, config=config) for name, config in configs.items()]
+    def create(self, partitions=3, **configs):
+        new = [NewTopic(self.prefix + name, partitions, 1, config=config) for name, config in configs.items()]
         for answer in self.admin.create_topics(new).values():
             answer.result(30)
         wait_for(lambda: {one.topic for one in new} <= self.admin.list_topics(timeout=10).topics.keys(), 30)
@@ -75,20 +81,20 @@ class Router:
     def original(self, record, number):
         return record.value, record.headers, record.millis, self.settings.topics.events, 0, self.offset + number
 
-    def commit(self, batch):
-        self.offset += batch.num_rows
+    def commit(self, *batches):
+        self.offset += sum(batch.num_rows for batch in batches)
         if self.tasks is None:
-            result = self.output.commit([batch], {0: self.offset})
+            result = self.output.commit(batches, {0: self.offset})
         else:
-            _, result = self.tasks.commit(SimpleNamespace(each=partial(self._passes, batch)), {0: self.offset})
+            _, result = self.tasks.commit(SimpleNamespace(each=partial(self._passes, batches)), {0: self.offset})
+        self.past_retention = result.past_retention
         return {reason: count for (_, reason), count in result.dead_letters.items()}
 
-    def _passes(self, batch, finish):
+    def _passes(self, batches, finish):
         source = pa.record_batch({"partition": [0], "offset": [self.offset - 1]})
         for _ in range(8):
-            yield (
-                results := list(pickle.loads(pickle.dumps(finish))(lambda read: [batch for _ in read], iter([source])))
-            )
+            task = pickle.loads(pickle.dumps(finish))
+            yield (results := list(task(lambda read: (batch for _ in read for batch in batches), iter([source]))))
             if not rows.values_of(results, Kind.POSTPONED):
                 return
         pytest.fail("the task never committed")
@@ -178,11 +184,118 @@ def test_a_destination_that_returns_while_its_transaction_is_given_up_stops_no_o
         return blame(writer)
 
     with router.start():
-        router.output.topics.destinations().refresh([f"{router.prefix}returns"])  # the producer does not know it yet
+        described = Demand(frozenset([f"{router.prefix}returns"]))
+        router.output.topics.destinations.prepare(described)  # the producer does not know it yet
         router.delete("returns")
         monkeypatch.setattr(RecordWriter, "blame", blame_after_the_return)
         assert router.forward(["returns", "stays"], sent) == {}
     assert router.read("returns") == router.read("stays") == sent
+
+
+@pytest.fixture
+def lasting_descriptions(monkeypatch):
+    """Only a failed transaction tells the job of a change, however slow the test is."""
+    monkeypatch.setattr(destinations, "DESCRIPTION_SECONDS", 3600)
+    monkeypatch.setattr(destinations, "LIMITS_SECONDS", 3600)
+
+
+@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.usefixtures("lasting_descriptions")
+def test_a_transaction_that_could_add_no_partition_is_repeated(broker, mode):
+    """The brokers know nothing of such a transaction, and refuse to abort it."""
+    router = Router(broker.bootstrap_servers, mode)
+    router.create(stays={}, deleted={})
+    sent = [Record(b"k", b"v", (), NOW + n) for n in range(2)]
+    with router.start():
+        assert router.forward(["deleted", "stays"], sent[:1]) == {}
+        router.delete("deleted")
+        router.output.budget.notice(SLOW)  # so that the offsets, which would begin the transaction, come last
+        assert router.forward(["deleted", "stays"], sent[1:]) == {"destination.missing": 1}
+    assert router.read("stays") == sent
+
+
+@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("is_noticed", [True, False], ids=["before the transaction", "in the transaction"])
+@pytest.mark.usefixtures("lasting_descriptions")
+def test_a_destination_that_returns_with_fewer_partitions_gets_its_records(broker, monkeypatch, mode, is_noticed):
+    router = Router(broker.bootstrap_servers, mode)
+    router.create(8, stays={}, returns={})
+    sent = [Record(b"k%d" % n, b"v", (), NOW + n) for n in range(40)]
+    with router.start():
+        assert router.forward(["returns", "stays"], sent[:20]) == {}
+        router.delete("returns")
+        router.create(2, returns={})
+        if is_noticed:
+            monkeypatch.setattr(destinations, "DESCRIPTION_SECONDS", 0)
+        assert router.forward(["returns", "stays"], sent[20:]) == {}
+    assert (router.read("returns"), router.read("stays")) == (sent[20:], sent)
+
+
+@pytest.fixture
+def steps(monkeypatch):
+    """Lists the numbers of topics that are described, and the beginnings and the ends of transactions."""
+    seen, fetch = [], TopicDescriptions._fetch
+
+    def counted(self, topics, *more):
+        fetch(self, topics, *more)
+        seen.append(len(topics))
+
+    for name in ("begin", "commit"):
+
+        def noted(self, *more, name=name):
+            seen.append(name)
+            getattr(super(Producer, self), f"{name}_transaction")(*more)
+
+        monkeypatch.setattr(Producer, f"{name}_transaction", noted, raising=False)
+    monkeypatch.setattr(TopicDescriptions, "_fetch", counted)
+    monkeypatch.setattr(RecordWriter, "_watch", lambda self: None)  # a busy machine can be slow to acknowledge
+    return seen
+
+
+@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.usefixtures("lasting_descriptions")
+def test_destinations_are_described_together_and_before_the_transaction(broker, steps, mode):
+    router, sent = Router(broker.bootstrap_servers, mode), [Record(b"k", b"v", (), NOW)]
+    router.create(sound={})
+    names = ["sound", *(f"missing-{number}" for number in range(300))]
+    with router.start():
+        steps.clear()
+        for _ in range(2):
+            assert router.forward(names, sent) == {"destination.missing": 300}
+    assert steps == [301, 300, "begin", "commit", 300, "begin", "commit"]
+
+
+@pytest.mark.usefixtures("lasting_descriptions")
+def test_a_task_commits_before_it_describes_a_further_destination(broker, steps, monkeypatch):
+    monkeypatch.setattr(task_output, "HELD_BYTES", 0)
+    router, sent = Router(broker.bootstrap_servers, "job.commit=tasks"), Record(b"k", b"v", (), NOW)
+    router.create(a={}, b={})
+
+    def to(name):
+        value = msgspec.msgpack.encode((router.prefix + name, None, router.original(sent, 0)))
+        return rows.record_batch(Kind.FORWARDED, [sent.key], [value])
+
+    with router.start():
+        steps.clear()
+        assert router.commit(to("a"), rows.boundary_row({0: 1}), to("a"), rows.boundary_row({0: 2}), to("b")) == {}
+    assert steps == [1, "begin", "commit", 1, "begin", "commit"]
+    assert (router.read("a"), router.read("b")) == ([sent, sent], [sent])
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_records_that_are_older_than_their_destinations_retention_are_counted(broker, mode):
+    router, day = Router(broker.bootstrap_servers, mode), {"retention.ms": str(DAY)}
+    router.create(
+        short=day,
+        small=day | {"max.message.bytes": "2000"},
+        forever={"retention.ms": "-1"},
+        stamped=day | {"message.timestamp.type": "LogAppendTime"},
+        compacted=day | {"cleanup.policy": "compact"},
+    )
+    sent = [Record(b"k", b"v", (), NOW - days * DAY) for days in (3, 2, 0)]
+    with router.start():
+        assert router.forward(["short", "small", "forever", "stamped", "compacted"], sent) == {}
+    assert router.past_retention == {f"{router.prefix}short": 2, f"{router.prefix}small": 2}
 
 
 def test_a_job_that_notifies_checks_prefixes_and_places_unmatched_records_like_java(broker):

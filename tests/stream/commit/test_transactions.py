@@ -168,16 +168,13 @@ def test_repeated_aborts_stop_the_job_without_committing(broker: Broker) -> None
     assert made.committed == {}
 
 
-@pytest.mark.parametrize("call", ["offsets", "commit", "abort"])
+@pytest.mark.parametrize("call", ["offsets", "commit"])
 def test_retriable_call_is_retried_a_limited_number_of_times(broker: Broker, call: str) -> None:
     made = output(broker)
-    aborts: Failure = ABORTED if call == "abort" else None
-    broker.fail("produce", aborts)
     broker.fail(call, *[RETRIABLE] * (ATTEMPTS - 1))
     made.commit(BATCH, {0: 5, 1: 7})
     assert sum(line.startswith(call) for line in broker.calls) == ATTEMPTS
     assert broker.offsets == made.committed == {0: 5, 1: 7}
-    broker.fail("produce", aborts)
     broker.fail(call, *[RETRIABLE] * ATTEMPTS)
     with pytest.raises(TocsinError, match=r"the Kafka transaction .* failed: .* \(REQUEST_TIMED_OUT\)"):
         made.commit(BATCH, {0: 6, 1: 7})
@@ -204,6 +201,31 @@ def test_fencing_detected_during_the_abort_is_reported(broker: Broker) -> None:
     broker.fail("abort", FENCED)
     with pytest.raises(TocsinError, match="another job named job-events has taken over"):
         made.commit(BATCH, {0: 5, 1: 7})
+
+
+@pytest.mark.parametrize("failure", [FATAL, RETRIABLE], ids=["refused", "hangs"])
+def test_a_failed_abort_is_done_by_a_new_producer(broker, failure):
+    made = output(broker)
+    broker.fail("commit", ABORTED)
+    broker.fail("abort", failure)
+    made.commit(BATCH, {0: 5, 1: 7})
+    after = broker.calls[broker.calls.index("abort") + 1 :]
+    assert after == ["committed", "close", "init", "committed", "begin", *WHOLE, "commit"]
+    assert [key for _, key, _ in broker.records] == [b"a", b"b", b"c"]
+
+
+@pytest.mark.parametrize("trace", ["offsets", "token"])
+def test_a_failed_abort_does_not_fence_a_successor(broker, trace):
+    made = output(broker)
+    if trace == "offsets":
+        broker.group = {0: 5}
+    else:
+        made.run_token = "replaced since"
+    broker.fail("commit", ABORTED)
+    broker.fail("abort", RETRIABLE)
+    with pytest.raises(TocsinError, match="another job named job-events has taken over"):
+        made.commit(BATCH, {0: 5, 1: 7})
+    assert "init" not in broker.calls
 
 
 def test_large_batch_is_committed_in_parts_and_only_the_failed_part_is_retried(broker: Broker) -> None:
