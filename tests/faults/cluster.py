@@ -81,7 +81,7 @@ class Cluster:
 
 
 def _is_in_sync(topic: TopicMetadata) -> bool:
-    return all(len(partition.isrs) == len(NODES) for partition in topic.partitions.values())
+    return all(one.leader >= 0 and len(one.isrs) == len(one.replicas) for one in topic.partitions.values())
 
 
 @contextlib.contextmanager

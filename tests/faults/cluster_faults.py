@@ -14,6 +14,7 @@ from pathlib import Path
 from benchmarks.support import processes
 from tests.e2e.harness import PATIENCE
 from tests.faults.cluster import GROUPS, TRANSACTIONS, Cluster
+from tests.faults.destination_faults import DESTINATION_FAULTS
 from tests.faults.world import Unexplained, World
 from tests.support.stream.brokers import Broker
 
@@ -35,7 +36,8 @@ class ClusterWorld(World):
         self.cluster = cluster
         # Commit markers can wait for an election; the job would match without the subscriptions behind them.
         settings = {"subscriptions.open_transaction_seconds": 60, "shards": shards}
-        super().__init__(cluster.bootstrap_servers, folder, seed, CLUSTER_FAULTS, settings, commit, forwards)
+        faults = CLUSTER_FAULTS | DESTINATION_FAULTS
+        super().__init__(cluster.bootstrap_servers, folder, seed, faults, settings, commit, forwards)
 
     def leader_of(self, topic: str) -> Broker:
         """Return the leader of a random partition."""

@@ -27,6 +27,12 @@ TENANTS = {"a": 3, "b": 5}
 
 TOMBSTONES = 0.15
 
+PASSING = "passing-"
+"""Begins the name of a tenant of `tests.faults.destination_faults`."""
+
+SHARED_KEYS = (b"k0", b"k1", b"k2")
+"""The tenant "a" gets the events with these keys, so a passing tenant that takes them too leaves none unmatched."""
+
 
 def job_settings(topics):
     """Alerts go where the harness expects notifications."""
@@ -47,6 +53,10 @@ class ForwardingCheck:
     ----------
     fixed
         The subscriptions that never change.
+    drawn
+        A number above those of all events so far, and not above that of the next.
+    passing_verdict
+        The verdict on the records of passing tenants, which the next `judge` includes.
     """
 
     def __init__(self, servers, settings, random):
@@ -69,16 +79,18 @@ class ForwardingCheck:
         self._fixed = [decode_subscription(id_, json.dumps(body).encode()) for id_, body in self.fixed.items()]
         self._sent, self._arrived, self._latest = {}, [], {}
         self._unjudged = set()
+        self.drawn, self.passing_verdict = 0, Verdict()
+        self._passing, self._passing_letters = prefix + PASSING, []
         topics = [*self._partitions, self._topics.dead_letters]
-        self.reader = CommittedReader(settings, topics, lambda record, _: self._arrived.append(record))
+        self.reader = CommittedReader(settings, topics, lambda record, _: self._take(record))
 
     def topic_of(self, id_):
         """Return the topic of a changing subscription."""
         return self._choices[int(id_[1:]) % len(self._choices)]
 
     def draw(self, event, number):
-        """Return the record of an event or, sometimes, a tombstone. The producer sets the timestamp."""
-        draw = self._random
+        """Return the record of an event or, sometimes, a tombstone. The generator sets the timestamp."""
+        draw, self.drawn = self._random, number + 1
         value = json.dumps(event | draw.choice([{}, {"$top": 1}]), indent=draw.choice([None, 1])).encode()
         others = [("raw", draw.randbytes(4)), ("null", None), ("raw", b"")][: draw.randrange(4)]
         key = draw.choice([None, b"", b"\xff\x00", *(b"k%d" % n for n in range(9))])
@@ -89,12 +101,23 @@ class ForwardingCheck:
         self._sent[number] = place, record
         self._unjudged.add(number)
 
+    def sent_with_shared_keys(self, numbers):
+        """Return the published records with `SHARED_KEYS` and with one of these numbers, by number."""
+        records = ((int(number), record) for number, (_, record) in self._sent.items())
+        return {number: record for number, record in records if number in numbers and record.key in SHARED_KEYS}
+
+    def take_passing_letters(self, topic=None):
+        """Return and forget the dead letters of all passing tenants, or of one."""
+        self._read_to_end()
+        letters = self._passing_letters
+        self._passing_letters = [letter for letter in letters if topic not in (None, letter.destination)]
+        return [letter for letter in letters if topic in (None, letter.destination)]
+
     def judge(self):
         """Return the verdict on the copies since the last call, and the matches of changing subscriptions by event."""
-        goal = self.reader.ends()
-        self.reader.reopen()
-        wait_for(lambda: self.reader.poll(0.1) or self.reader.reached(goal), PATIENCE, "the copies cannot be read")
-        verdict, copies, matches = Verdict(), defaultdict(list), defaultdict(list)
+        self._read_to_end()
+        verdict, copies, matches = self.passing_verdict, defaultdict(list), defaultdict(list)
+        self.passing_verdict = Verdict()
         for topic, record in filter(None, (self._check_copy(verdict, message) for message in self._arrived)):
             headers = dict(record.headers)
             copies[headers[NUMBER]].append((topic, json.loads(headers.get(IDS, b"[]"))))
@@ -109,6 +132,18 @@ class ForwardingCheck:
         self._arrived.clear()
         self._unjudged.clear()
         return verdict, matches
+
+    def _read_to_end(self):
+        goal = self.reader.ends()
+        self.reader.reopen()
+        wait_for(lambda: self.reader.poll(0.1) or self.reader.reached(goal), PATIENCE, "the copies cannot be read")
+
+    def _take(self, message):
+        letter = decode_dead_letter(message) if message.topic() == self._topics.dead_letters else None
+        if letter is not None and (letter.destination or "").startswith(self._passing):
+            self._passing_letters.append(letter)
+        else:
+            self._arrived.append(message)
 
     def _check_copy(self, verdict, message):
         """Check the bytes, partition and order of a copy. Return its destination and record, if it has an original."""

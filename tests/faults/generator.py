@@ -47,13 +47,16 @@ class Pending:
         self.produced_at = now
         self.place: tuple[int, int] | None = None
         headers = list(record.headers)
-        producer.produce(topic, record.value, record.key, partition, on_delivery=self._delivered, headers=headers)
+        # The acknowledgement of a retried batch has the batch's last timestamp, and not the record's.
+        self.millis = time.time_ns() // 1_000_000
+        producer.produce(
+            topic, record.value, record.key, partition, self._delivered, timestamp=self.millis, headers=headers
+        )
 
     def _delivered(self, error: Any, message: Any) -> None:
         assert error is None, error
         assert message.offset() is not None, "the event was acknowledged without its offset"
         self.place = (message.partition(), message.offset())
-        self.millis = message.timestamp()[1]
 
 
 class Generator:

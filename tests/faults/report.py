@@ -42,6 +42,8 @@ class Report:
         The number of brokers, and whether an exit of the job is a failure.
     ratified, unratified
         The pairs that the job's ratification has checked, and the differences and errors that it has reported.
+    waits
+        By kind of fault, the seconds for which sound tenants were held up each time, if the fault measures that.
     """
 
     faults: Counter[str] = field(default_factory=Counter)
@@ -60,6 +62,7 @@ class Report:
     must_stay_up: bool = False
     ratified: int = 0
     unratified: list[str] = field(default_factory=list)
+    waits: dict[str, list[float]] = field(default_factory=dict)
 
     def save(self, file: Path) -> None:
         """Write everything to a file that `load` reads."""
@@ -152,7 +155,11 @@ class Report:
             table.add_row(*row)
         console.print(table)
         skipped = [f"skipped: {kind}, {reason}" for kind, reason in self.skipped.items()]
-        for line in [*skipped, *self.total.examples, *self.reasons, *self.ratification()]:
+        waits = [
+            f"{kind}: the other tenants had their records after {', '.join(f'{one:.0f}' for one in seconds)} s"
+            for kind, seconds in sorted(self.waits.items())
+        ]
+        for line in [*skipped, *waits, *self.total.examples, *self.reasons, *self.ratification()]:
             console.print(line, markup=False)
 
     def markdown(

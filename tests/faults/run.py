@@ -11,7 +11,8 @@ results. ``--resume`` continues such a run with a new job and broker. The run al
 ratification reports a difference or an error, or checks nothing.
 
 With ``--brokers 3`` the job connects directly to a replicated cluster, the faults are those of
-`tests.faults.cluster_faults`, and an exit of the job is a failure too.
+`tests.faults.cluster_faults`, and an exit of the job is a failure too. ``--forward`` then adds the incidents of
+`tests.faults.destination_faults`.
 
 With ``--standby`` two instances run, and the faults are those of `tests.faults.takeover_faults`.
 
@@ -35,6 +36,7 @@ from benchmarks.support.command import run as run_command
 from benchmarks.support.results import require_file
 from tests.faults.cluster import started_cluster
 from tests.faults.cluster_faults import CLUSTER_FAULTS, ClusterWorld
+from tests.faults.destination_faults import DESTINATION_FAULTS
 from tests.faults.disk import SmallDisk
 from tests.faults.faults import FAULTS, ProxiedWorld, exit_message
 from tests.faults.generator import Generator
@@ -70,6 +72,7 @@ class Trial:
         world.start()
         self._load = Generator(world)
         world.load, world.burst, world.catch_up = self._load.run, self._load.burst, self._catch_up
+        world.client, world.forwarding = self._load.client, self._load.forwarding
 
     def run(self, faults: int, kinds: list[str], minutes: float, on_progress: Callable[[Report], None]) -> Report:
         """Inject faults until the report has ``faults`` or ``minutes`` have passed, cycling through shuffled kinds."""
@@ -145,6 +148,10 @@ class Trial:
         except Unexplained as error:
             self._report.note_stuck(kind, str(error))
         self._load.acknowledge(pending)
+        while self._world.waits:
+            self._report.waits.setdefault(kind, []).append(self._world.waits.pop(0))
+        while self._world.complaints:
+            self._report.note_stuck(kind, self._world.complaints.pop(0))
 
     def _settle(self, kind: str, is_last: bool) -> bool:
         """Wait until all events are committed, restarting an exited or stalled job; return False on giving up."""
@@ -256,7 +263,7 @@ def main() -> int:
     cli.add_argument("--standby", action="store_true", help="run a standby too, and inject takeovers")
     cli.add_argument("--forward", action="store_true", help="forward the records, and compare their bytes")
     cli.add_argument("--pause", type=amount_or_none, default=0.0, help="seconds between rounds of the load (0)")
-    all_kinds = [*KINDS[1], *KINDS[3], *TAKEOVER_FAULTS]
+    all_kinds = [*KINDS[1], *KINDS[3], *TAKEOVER_FAULTS, *DESTINATION_FAULTS]
     cli.add_argument("--kinds", nargs="+", choices=all_kinds, help="fault kinds (all that the other options allow)")
     cli.add_argument("--minutes", type=amount, default=math.inf, help="time limit for new faults (none)")
     cli.add_argument("--table", type=Path, help="write the table to this Markdown file")
@@ -268,8 +275,12 @@ def main() -> int:
     if options.standby and options.brokers > 1:
         raise TocsinError("--standby runs on one broker; leave out --brokers")
     possible = sorted(TAKEOVER_FAULTS) if options.standby else KINDS[options.brokers]
+    if options.forward and options.brokers > 1:
+        possible = [*possible, *DESTINATION_FAULTS]
     kinds = options.kinds or possible
     if others := [kind for kind in kinds if kind not in possible]:
+        if others[0] in DESTINATION_FAULTS:
+            raise TocsinError(f"{others[0]!r} needs --forward and --brokers 3")
         option = "--standby" if options.standby else f"--brokers {options.brokers} and no --standby"
         raise TocsinError(f"{others[0]!r} cannot be injected with {option}; change either option")
     resumes = options.resume is not None and options.resume.exists()

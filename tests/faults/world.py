@@ -55,6 +55,10 @@ class World:
         Publishes many events at once; if its argument is true, Spark's reader fails on one of the last.
     catch_up
         Waits until the job has committed all events.
+    client, forwarding
+        The load generator's client, and its check of the copies if the job forwards.
+    waits, complaints
+        The seconds for which the current fault has held up sound tenants, and a sentence for each excessive wait.
     """
 
     must_stay_up = False
@@ -88,6 +92,8 @@ class World:
         self.load: Callable[[float], None] = time.sleep
         self.burst: Callable[[bool], None] = lambda unreadable: None
         self.catch_up: Callable[[], None] = lambda: None
+        self.client = self.forwarding = None
+        self.waits, self.complaints = [], []
         self._folder = folder
         self._settings = settings
         self._topics = Topics()
