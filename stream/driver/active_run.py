@@ -16,18 +16,21 @@ from tocsin.stream.alerts.stage import StageContext
 from tocsin.stream.commit.progress import Stopping
 from tocsin.stream.common.offsets import Offsets, SourceTopics
 from tocsin.stream.common.stop import StopRequest
+from tocsin.stream.config.query_names import EVENTS
 from tocsin.stream.driver.auditor import Auditor
 from tocsin.stream.driver.batch_watch import BatchWatch
 from tocsin.stream.driver.compactor import Compactor
 from tocsin.stream.driver.context import JobContext
 from tocsin.stream.driver.first_load import await_load, await_workers
 from tocsin.stream.driver.supervisor import Supervisor
+from tocsin.stream.driver.work_watch import WorkWatch
 from tocsin.stream.kafka import clients
 from tocsin.stream.monitoring.lag_gauges import LagGauges, TopicLag
 from tocsin.stream.queries.query_plans import QueryPlans
 from tocsin.stream.queries.running_queries import RunningQueries
 from tocsin.stream.spark.gateway import NOTICE_SECONDS
 from tocsin.stream.spark.heartbeat import Heartbeat, wake
+from tocsin.stream.spark.scheduler import Scheduler
 from tocsin.stream.startup.body_check import check_no_body_is_read
 from tocsin.stream.startup.config_checks import notification_encoding
 from tocsin.stream.startup.preparation import StartupState
@@ -49,6 +52,10 @@ class Tenure:
     def continues(self, indexed: Offsets) -> bool:
         """Return whether the instance should stay active. It is asked ten times a second."""
         return True
+
+    def stalled_events(self, committed: Offsets) -> int:
+        """Return the size of the smallest micro-batch that has stalled since these offsets, or 0 if none has."""
+        return 0
 
     def is_ended_by(self, error: TocsinError) -> bool:
         """Return whether an error only means that another instance has taken over."""
@@ -77,8 +84,10 @@ class ActiveRun:
         queries = RunningQueries(spark, prepared.progress, outputs, context.stop, log)
         try:
             if not context.stop.requested:
+                spool, limit = self._plans().spool_folder(EVENTS), context.settings.metrics.stall_seconds
                 with (
-                    BatchWatch(context, prepared, queries, self._alerts.output_delays) as batches,
+                    WorkWatch(Scheduler(spark), spool, limit) as work,
+                    BatchWatch(context, prepared, queries, self._alerts.output_delays, lambda: work.steps) as batches,
                     LagGauges(context.instruments, self._lags),
                 ):
                     tenure.watch(batches)
@@ -149,7 +158,8 @@ class ActiveRun:
             if settings.events.format == "bytes":  # only now, so that a removal since the last run counts
                 check_no_body_is_read(context.place.address, settings.job.engine)
             context.metrics.begin_at(prepared.events_output.committed)
-            queries.start(plans.events(), clients.spark_options(settings))
+            stalled_events = tenure.stalled_events(prepared.events_output.committed)
+            queries.start(plans.events(stalled_events), clients.spark_options(settings))
             compactor = later.enter_context(context.compactor(prepared.owner))  # merges would slow the load down
             auditor = later.enter_context(Auditor(prepared.state, prepared.progress, context.instruments.state.add))
             output = "records" if settings.job.forwards else "notifications"

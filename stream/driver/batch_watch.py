@@ -12,10 +12,12 @@ from typing import Self
 from confluent_kafka import Consumer
 
 from tocsin.index.storage.outages import describe_outage
-from tocsin.stream.common.offsets import Offsets, SourceTopics
+from tocsin.stream.commit.checkpoint import batch_end_offsets
+from tocsin.stream.common.offsets import Offsets, SourceTopics, distance
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS
 from tocsin.stream.driver.context import JobContext
 from tocsin.stream.kafka import clients
+from tocsin.stream.monitoring.instances import StalledBatch
 from tocsin.stream.queries.running_queries import RunningQueries
 from tocsin.stream.startup.preparation import StartupState
 
@@ -23,7 +25,10 @@ POLL_SECONDS = 0.1
 
 
 class BatchWatch:
-    """A context manager that feeds the stall detector from a thread of its own, because the main loop can block."""
+    """A context manager that feeds the stall detector from a thread of its own, because the main loop can block.
+
+    ``work_steps`` counts the progress of the tasks in long stages.
+    """
 
     def __init__(
         self,
@@ -31,8 +36,10 @@ class BatchWatch:
         prepared: StartupState,
         queries: RunningQueries,
         alert_delays: Callable[[], list[str]] = list,
+        work_steps: Callable[[], int] = int,
     ) -> None:
-        self._alert_delays = alert_delays
+        self._alert_delays, self._work_steps = alert_delays, work_steps
+        self._seen_work = self._new_work = 0
         self._context, self._prepared, self._queries = context, prepared, queries
         self._indexing: tuple[str, int] = ("", 0)
         self._task_offsets: Offsets = {}
@@ -53,12 +60,16 @@ class BatchWatch:
     def poll(self) -> None:
         """Observe the micro-batches of the queries that have been started, and log a new stall."""
         prepared, progress = self._prepared, self._prepared.progress
+        if (work := self._work_steps()) != self._seen_work:
+            self._seen_work, self._excused_at = work, time.monotonic()
+            self._new_work += not progress.postponements  # a postponed micro-batch only repeats its work
         watched = (
             (SUBSCRIPTIONS, prepared.subscriptions_output, progress.steps),
             (EVENTS, prepared.events_output, progress.awaited_steps),
         )
         for (query, output, steps), batch in zip(watched, self._queries.running_batches(), strict=False):
-            warning = self._context.state.stalls.observe(query, batch, output.committed, steps + output.budget.steps)
+            total = steps + output.budget.steps + self._new_work
+            warning = self._context.state.stalls.observe(query, batch, output.committed, total)
             if warning is not None:
                 self._context.log(warning)
         self._report_delays([text for _, output, _ in watched for text in output.describe_delays()])
@@ -86,6 +97,20 @@ class BatchWatch:
             self._excused_at = time.monotonic()
             return None
         return problem
+
+    def find_stalled_batch(self) -> StalledBatch | None:
+        """Return the micro-batch of events if it is stalled, or soon will be. A successor must know that beforehand.
+
+        Raises
+        ------
+        TocsinError
+            The checkpoint is unreadable.
+        """
+        if (batch := self._context.state.stalls.slow_batch(EVENTS)) is None:
+            return None
+        topics = str(SourceTopics(self._context.settings.topics.event_topics))
+        end = batch_end_offsets(self._context.checkpoint / EVENTS, batch, topics)
+        return StalledBatch(distance(self._prepared.events_output.committed.copy(), end), sum(end.values()))
 
     def _report_delays(self, delays: list[str]) -> None:
         """Publish why the brokers or the schema registry slow the job down, and log each cause when it appears."""

@@ -5,7 +5,8 @@
    producer is fenced. A pause between the two can still fence a successor, which then takes step 3.
 3. When another instance is elected or has fenced this one, stop the queries, leave the election and go to step 1.
    Joining anew makes sure that no outdated result of the election leads to another takeover.
-4. An unhealthy instance leaves the election by itself, and goes to step 1 with a backoff; see `health_watch`.
+4. An unhealthy instance leaves the election by itself, and goes to step 1 with a backoff; see `health_watch`. If its
+   micro-batch was stalled, its report tells the successor to take a smaller one.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -23,6 +25,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.progress import Stopping
 from tocsin.stream.commit.transaction_errors import Fenced
+from tocsin.stream.common import deadline
 from tocsin.stream.common.offsets import Offsets, distance
 from tocsin.stream.common.wording import format_count
 from tocsin.stream.config.query_names import EVENTS, state_topic_of
@@ -30,11 +33,11 @@ from tocsin.stream.driver.active_run import ActiveRun, Tenure
 from tocsin.stream.driver.batch_watch import BatchWatch
 from tocsin.stream.driver.compactor import Compactor
 from tocsin.stream.driver.context import JobContext
-from tocsin.stream.driver.health_watch import HealthWatch
+from tocsin.stream.driver.health_watch import LIST_SECONDS, HealthWatch
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.job_topics import JobTopics
 from tocsin.stream.kafka.state_topic import open_state_topic
-from tocsin.stream.monitoring.instances import InstanceReport, Role
+from tocsin.stream.monitoring.instances import InstanceReport, Role, StalledBatch, list_stalled_batches
 from tocsin.stream.monitoring.lag_gauges import LagGauges, TopicLag
 from tocsin.stream.queries.errors import jvm_error
 from tocsin.stream.spark.gateway import NOTICE_SECONDS, jvm_exit_code
@@ -67,6 +70,7 @@ class ElectedTenure(Tenure):
     election: Election
     report: InstanceReport
     health: HealthWatch
+    stalled: Future[list[StalledBatch]]
 
     def watch(self, batches: BatchWatch) -> None:
         """Let a blocked micro-batch count as ill health."""
@@ -75,7 +79,14 @@ class ElectedTenure(Tenure):
     def continues(self, indexed: Offsets) -> bool:
         """Report the position, and return whether the instance has neither lost the election nor left it."""
         self.report.update("active", indexed)
-        return not (self.election.is_lost or self.election.has_resigned)
+        is_active = not (self.election.is_lost or self.election.has_resigned)
+        if is_active and self.health.batches is not None:
+            self.report.stalled = self.health.batches.find_stalled_batch()
+        return is_active
+
+    def stalled_events(self, committed: Offsets) -> int:
+        """Return the smallest size among the reported micro-batches that have not been committed since."""
+        return min((one.events for one in self.stalled.result() if one.end > sum(committed.values())), default=0)
 
     def is_ended_by(self, error: TocsinError) -> bool:
         """Return whether the instance has been fenced, or no longer holds its place in the election."""
@@ -130,7 +141,8 @@ class StandbyRun:
                     with LagGauges(context.instruments, partial(self._lags, follower)):
                         election = self._follow(spark, follower, health, cleanup)
                     if election is not None:
-                        self._lead(spark, follower, ElectedTenure(election, self._report, health))
+                        stalled = cleanup.enter_context(ThreadPoolExecutor(1)).submit(self._list_stalled_batches)
+                        self._lead(spark, follower, ElectedTenure(election, self._report, health, stalled))
 
     def _follow(
         self, spark: SparkSession, follower: Follower, health: HealthWatch, cleanup: ExitStack
@@ -219,6 +231,12 @@ class StandbyRun:
             reason = "another instance has taken over" if is_deposed else str(error)
         if not context.stop.requested:
             context.enter_state(f"stepping down: {'this instance was unhealthy' if election.has_resigned else reason}")
+
+    def _list_stalled_batches(self) -> list[StalledBatch]:
+        """Run beside the takeover, which does not depend on an answer."""
+        with suppress(TocsinError), deadline.within(LIST_SECONDS):
+            return list_stalled_batches(self._context.settings, self._ends)
+        return []
 
     def _take_role(self, role: Role, indexed: Offsets) -> None:
         self._is_loaded = False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
@@ -52,7 +53,8 @@ class MatchTask(msgspec.Struct, frozen=True):
     Events below the ``committed`` offsets were delivered by an earlier run and are skipped. ``ratify`` adds counts and
     findings from a random sample, and changes no record. Unless ``boundary_events`` is 0, a commit boundary follows
     at most that many events. For an index in an object store, ``manifest`` is the content of the version's manifest.
-    With ``keeps_unmatched``, the output has the events that matched nothing.
+    With ``keeps_unmatched``, the output has the events that matched nothing. A task reports its progress at
+    intervals of ``report_seconds``.
     """
 
     index: str
@@ -75,6 +77,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     boundary_events: int = 0
     manifest: bytes = b""
     keeps_unmatched: bool = False
+    report_seconds: float = math.inf
 
     @property
     def counts_unmatched(self) -> bool:

@@ -41,16 +41,34 @@ class Instance(msgspec.Struct, frozen=True):
     lag: int = 0
 
 
-_decoder = msgspec.json.Decoder(Instance)
+class StalledBatch(msgspec.Struct, frozen=True):
+    """A micro-batch of events that makes no progress: its size, and the sum of its end offsets."""
+
+    events: int
+    end: int
+
+
+class _Report(Instance, frozen=True):
+    stalled: StalledBatch | None = None
+
+
+_decoder = msgspec.json.Decoder(_Report)
 
 
 class InstanceReport(Membership):
-    """Commits what `update` was last told. ``is_ready`` is asked each time, because the main loop can block."""
+    """Commits what `update` was last told. ``is_ready`` is asked each time, because the main loop can block.
+
+    Attributes
+    ----------
+    stalled
+        The micro-batch that this instance is stalled in, or was when it stepped down.
+    """
 
     def __init__(self, settings: Settings, is_ready: Callable[[], bool]) -> None:
         self._host, self._is_ready = socket.gethostname(), is_ready
         folder = hashlib.sha256(os.fsencode(Path(settings.job.checkpoint_dir).absolute())).hexdigest()[:8]
         super().__init__(settings, f"{instance_prefix_of(settings)}{self._host}-{folder}")
+        self.stalled: StalledBatch | None = None
         self._report: tuple[Role, Offsets] | None = None
         self._committed: tuple[Instance, Offsets] | None = None
         self._committed_at = 0.0
@@ -66,7 +84,7 @@ class InstanceReport(Membership):
         if self._report is None:
             return
         role, indexed = self._report
-        instance = Instance(self._host, os.getpid(), role, self._is_ready())
+        instance = _Report(self._host, os.getpid(), role, self._is_ready(), stalled=self.stalled)
         report, age = (instance, indexed), time.monotonic() - self._committed_at
         if age < (REPORT_SECONDS if report == self._committed else 1.0):
             return
@@ -85,6 +103,16 @@ def list_instances(settings: Settings, ends: clients.BrokerMetadata) -> list[Ins
     TocsinError
         The brokers do not respond, or deny access.
     """
+    found = (Instance(one.host, one.pid, one.role, one.ready, one.lag) for one in _read_reports(settings, ends))
+    return sorted(found, key=lambda instance: (instance.role, instance.host, instance.pid))
+
+
+def list_stalled_batches(settings: Settings, ends: clients.BrokerMetadata) -> list[StalledBatch]:
+    """Return the micro-batches in which the running instances have last stalled; raises like `list_instances`."""
+    return [report.stalled for report in _read_reports(settings, ends) if report.stalled is not None]
+
+
+def _read_reports(settings: Settings, ends: clients.BrokerMetadata) -> list[_Report]:
     prefix, topic = instance_prefix_of(settings), settings.topics.subscriptions
 
     def list_groups(admin: AdminClient) -> list[str]:
@@ -94,11 +122,10 @@ def list_instances(settings: Settings, ends: clients.BrokerMetadata) -> list[Ins
 
     groups = ends.ask(list_groups, prefix)
     end = ends.of(topic) if groups else {}
-    found = filter(None, (_read_report(settings, group, end) for group in groups))
-    return sorted(found, key=lambda instance: (instance.role, instance.host, instance.pid))
+    return list(filter(None, (_read_report(settings, group, end) for group in groups)))
 
 
-def _read_report(settings: Settings, group: str, end: Offsets) -> Instance | None:
+def _read_report(settings: Settings, group: str, end: Offsets) -> _Report | None:
     topic = settings.topics.subscriptions
     with closing(Consumer(clients.group_reader(settings, group))) as consumer:
 

@@ -11,7 +11,7 @@ from tocsin.stream.monitoring.instruments import Instruments
 
 _REMEDY = (
     "if a costly subscription is the cause, find it with tocsin index stats, unsubscribe it and restart the job; if "
-    "micro-batches normally take this long, lower job.max_events_per_batch or raise metrics.stall_seconds"
+    "matching normally takes this long, lower job.max_events_per_batch or raise metrics.stall_seconds"
 )
 
 
@@ -44,7 +44,7 @@ class StallDetector:
     def observe(self, query: str, batch: int | None, committed: Offsets, steps: int = 0) -> str | None:
         """Record a query's running micro-batch, if any. Return a warning once per stall.
 
-        A change of its ``committed`` offsets, or of the ``steps`` of indexing that it depends on, is progress.
+        A change of its ``committed`` offsets, or of the ``steps`` of the work that it depends on, is progress.
         """
         if batch is None:
             self._running.pop(query, None)
@@ -70,6 +70,11 @@ class StallDetector:
     def seconds(self) -> float:
         """Return the longest time for which a running micro-batch has made no progress."""
         return max((time.monotonic() - running.since for running in self._running.copy().values()), default=0.0)
+
+    def slow_batch(self, query: str) -> int | None:
+        """Return a query's running micro-batch if it is at least halfway to a stall."""
+        running = self._running.get(query)
+        return running.batch if running and time.monotonic() - running.since >= self._limit / 2 else None
 
     def problem(self) -> str | None:
         """Describe the stalled micro-batches, or return None if there are none."""

@@ -17,6 +17,9 @@ MIN_EVENTS = 20_000
 
 MAX_EVENTS = 5_000_000
 
+STALL_DIVISOR = 4
+"""A micro-batch that has stalled is repeated with this many times fewer events."""
+
 
 def next_limit(events: int, seconds: float) -> int:
     """Return the number of events that would take `TARGET_SECONDS` at the rate of the last micro-batch."""
@@ -24,10 +27,22 @@ def next_limit(events: int, seconds: float) -> int:
 
 
 class BatchSize:
-    """The limit on the events in a micro-batch. Spark never waits to fill one, so it matters only under a backlog."""
+    """The limit on the events in a micro-batch. Spark never waits to fill one, so it matters only under a backlog.
 
-    def __init__(self) -> None:
-        self.limit = MIN_EVENTS
+    Parameters
+    ----------
+    fixed
+        The setting ``job.max_events_per_batch``.
+    stalled_events, stall_seconds
+        The size of a micro-batch that has just stalled, if any, and ``metrics.stall_seconds``. The limit then starts
+        lower, and grows to the events that would take half of that time, until it is back to normal.
+    """
+
+    def __init__(self, fixed: int | None = None, stalled_events: int = 0, stall_seconds: float = 0.0) -> None:
+        self._fixed, self._safe_seconds = fixed, stall_seconds / 2
+        self.limit = self._lowest_normal = fixed or MIN_EVENTS
+        if stalled_events:
+            self.limit = min(self.limit, max(1, stalled_events // STALL_DIVISOR))
         self._query: StreamingQuery | None = None
 
     def attach(self, query: StreamingQuery) -> None:
@@ -36,6 +51,8 @@ class BatchSize:
 
     def observe(self, events: int, seconds: float) -> None:
         """Set the next micro-batch's limit from the size and duration of this one. Call it from the batch function."""
-        limit = next_limit(events, seconds)
+        limit = self._fixed or next_limit(events, seconds)
+        if self.limit < self._lowest_normal:
+            limit = min(limit, max(self.limit, int(events * self._safe_seconds / max(seconds, 1e-3))))
         if self._query is not None and limit != self.limit and set_read_limit(self._query, limit):
             self.limit = limit

@@ -45,9 +45,8 @@ class EventBatches(QueryBatches):
     then reads the end of the subscriptions topic and waits until that is indexed. It pins the latest version to the
     micro-batch's number, so that all of its tasks can open that version. A replay after a restart pins again.
 
-    Without ``tasks``, the driver commits all output. Without ``size``, a micro-batch has a fixed ``limit``. Without
-    ``wait_limit``, events wait for as long as indexing makes progress. In an object store, the run's ``pin`` takes the
-    place of those of the micro-batches.
+    Without ``tasks``, the driver commits all output. Without ``wait_limit``, events wait for as long as indexing makes
+    progress. In an object store, the run's ``pin`` takes the place of those of the micro-batches.
     """
 
     task: matcher.MatchTask
@@ -60,7 +59,6 @@ class EventBatches(QueryBatches):
     alerts: AlertFeed | None = None
     findings: FindingLog | None = None
     wait_limit: WaitLimit | None = None
-    limit: int | None = None
     pin: RunPin | None = None
     cleaner: spool.Cleaner = field(default_factory=spool.Cleaner)
     retention: RetentionLog | None = None
@@ -133,8 +131,7 @@ class EventBatches(QueryBatches):
         if self.alerts is None:
             return nullcontext()
         self.alerts.await_stage()
-        limit = self.limit if self.size is None else self.size.limit
-        return self.alerts.round(is_full=limit is None or 2 * events >= limit)
+        return self.alerts.round(is_full=self.size is None or 2 * events >= self.size.limit)
 
     def _match_and_commit(self, passes: MatchPasses) -> tuple[Rows, CommitResult]:
         """Return rows that include the micro-batch's summary, and the result of its commit."""

@@ -12,7 +12,7 @@ from tocsin.stream.alerts.feed import AlertFeed
 from tocsin.stream.commit.checkpoint import create_checkpoint, last_batches
 from tocsin.stream.common.index_location import IndexLocation
 from tocsin.stream.common.offsets import Offsets, SourceTopics
-from tocsin.stream.common.wording import LogFunction
+from tocsin.stream.common.wording import LogFunction, format_count
 from tocsin.stream.config.query_names import EVENTS, SUBSCRIPTIONS
 from tocsin.stream.config.settings import Settings
 from tocsin.stream.counts.recorder import MatchRecorder
@@ -25,7 +25,7 @@ from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.monitoring.ratification import FindingLog
 from tocsin.stream.monitoring.retention import RetentionLog
-from tocsin.stream.queries.batch_size import MIN_EVENTS, BatchSize
+from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import BatchFunction
 from tocsin.stream.queries.event_query import EventBatches
 from tocsin.stream.queries.recent_records import RecentRecords
@@ -34,10 +34,12 @@ from tocsin.stream.queries.subscription_query import SubscriptionBatches
 from tocsin.stream.queries.task_commits import TaskCommits
 from tocsin.stream.queries.wait_limit import WaitLimit
 from tocsin.stream.startup.config_checks import event_decoding, notification_encoding, subscription_decoding
+from tocsin.stream.startup.positions import discard_event_checkpoint
 from tocsin.stream.startup.preparation import StartupState
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.workers.indexer import IndexTask
 from tocsin.stream.workers.matcher import MatchTask
+from tocsin.stream.workers.task_progress import REPORTS_PER_STALL
 
 SUBSCRIPTIONS_PAUSE_MS, EVENTS_PAUSE_MS = 50, 10
 """Each query's polling interval while its topic is idle.
@@ -152,8 +154,11 @@ class QueryPlans:
         limit = job.max_subscriptions_per_batch
         return self._plan(topic, known, limit, checkpoint, batches, SUBSCRIPTIONS_PAUSE_MS)
 
-    def events(self) -> QueryPlan:
-        """Plan the event query. A new checkpoint starts at the committed offsets, or else at ``events.start``."""
+    def events(self, stalled_events: int = 0) -> QueryPlan:
+        """Plan the event query. A new checkpoint starts at the committed offsets, or else at ``events.start``.
+
+        ``stalled_events`` is the size of a micro-batch that has stalled at these offsets. The query takes fewer.
+        """
         job, prepared = self.settings.job, self.prepared
         topic = str(SourceTopics(self.settings.topics.event_topics))
         checkpoint = self.checkpoint / EVENTS
@@ -163,7 +168,11 @@ class QueryPlans:
             tasks = TaskCommits(self.settings, prepared.events_output, prepared.claim, spool.inline_bytes)
             clear(spool.folder)  # an earlier run may have spooled
             spool = SpoolPlan(spool.folder, sys.maxsize)
-        size = BatchSize() if job.max_events_per_batch is None else None
+        stall_seconds = self.settings.metrics.stall_seconds
+        size = BatchSize(job.max_events_per_batch, stalled_events, stall_seconds)
+        if stalled_events:
+            self.say(f"a micro-batch of {format_count(stalled_events, 'event')} has stalled; taking {size.limit:,}")
+            discard_event_checkpoint(checkpoint, self.place.address)  # Spark would repeat the one that it has planned
         task = MatchTask(
             index=self.place.address,
             version=0,
@@ -182,6 +191,7 @@ class QueryPlans:
             ratify=job.ratify,
             hides_unmatched=job.alert_hide_unmatched,
             keeps_unmatched=self.settings.topics.unmatched is not None,
+            report_seconds=stall_seconds / REPORTS_PER_STALL,
         )
         if self.pin is not None:
             self.pin.take(prepared.progress.version)
@@ -203,7 +213,6 @@ class QueryPlans:
             barrier=self._barrier,
             wait_limit=self._wait_limit,
             alerts=self.alerts,
-            limit=job.max_events_per_batch,
             findings=FindingLog(self.settings, self.say),
             pin=self.pin,
             retention=RetentionLog(self.say),
@@ -211,8 +220,17 @@ class QueryPlans:
         prepared.events_output.topics.destinations.sleep = prepared.progress.sleep  # which a stop interrupts
         if self.alerts is not None:
             self.alerts.on_tick = batches.end_idle_round
-        limit = job.max_events_per_batch or MIN_EVENTS
-        return replace(self._plan(topic, prepared.events_start, limit, checkpoint, batches, EVENTS_PAUSE_MS), size=size)
+        plan = self._plan(topic, prepared.events_start, size.limit, checkpoint, batches, EVENTS_PAUSE_MS)
+        return replace(plan, size=size)
+
+    def spool_folder(self, name: str) -> str:
+        """Return a query's spool folder. Each query has its own, because it empties it before every pass.
+
+        In an object store each run has its own too, because a deposed one may still be doing that.
+        """
+        if self.prepared.owner:
+            name += f"-{self.prepared.owner.rpartition(' ')[2]}"
+        return f"{self.place.address}/spool/{name}"
 
     @cached_property
     def _barrier(self) -> Barrier:
@@ -244,10 +262,4 @@ class QueryPlans:
         return QueryPlan(topic, min(map(len, beginnings.values())), start, limit, checkpoint, batches, pause_ms)
 
     def _spool(self, name: str, tasks: int) -> SpoolPlan:
-        """Return a query's spool. Each query has its own folder, because it empties it before every pass.
-
-        In an object store each run has its own too, because a deposed one may still be doing that.
-        """
-        if self.prepared.owner:
-            name += f"-{self.prepared.owner.rpartition(' ')[2]}"
-        return SpoolPlan(f"{self.place.address}/spool/{name}", inline_share(self.settings.job.spool_bytes, tasks))
+        return SpoolPlan(self.spool_folder(name), inline_share(self.settings.job.spool_bytes, tasks))

@@ -6,6 +6,7 @@ killed, and it aborts the stage once every executor has failed a task.
 
 from __future__ import annotations
 
+import re
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -19,6 +20,9 @@ if TYPE_CHECKING:
 RECENT_STAGES = 50
 _MAX_TASKS = 10_000
 _NO_STATUS = "executors that cannot run tasks are not excluded, and only Spark logs those that join or leave"
+_NO_PROGRESS = "a micro-batch that reads slowly counts as stalled"
+_FETCH = b"InternalKafkaConsumer.fetch"
+"""The method in which a task of Spark's Kafka source waits for the brokers."""
 
 
 class Executor(msgspec.Struct, frozen=True, rename="camel"):
@@ -40,6 +44,12 @@ class _Stage(msgspec.Struct, frozen=True, rename="camel"):
     stage_id: int
     attempt_id: int
     num_failed_tasks: int
+    input_records: int = 0
+
+
+class _Thread(msgspec.Struct, frozen=True, rename="camel"):
+    thread_name: str
+    stack_trace: msgspec.Raw
 
 
 class _Task(msgspec.Struct, frozen=True, rename="camel"):
@@ -52,6 +62,7 @@ class _Task(msgspec.Struct, frozen=True, rename="camel"):
 _executors_decoder = msgspec.json.Decoder(list[Executor])
 _stages_decoder = msgspec.json.Decoder(list[_Stage])
 _tasks_decoder = msgspec.json.Decoder(list[_Task])
+_threads_decoder = msgspec.json.Decoder(list[_Thread] | None)
 
 
 class Scheduler:
@@ -82,6 +93,23 @@ class Scheduler:
                 if task.executor_id == executor and task.status == "FAILED" and task.error_message
             ]
         return []
+
+    def records_read(self) -> dict[int, int]:
+        """Return the records that each running stage had read at the latest heartbeats of its executors."""
+        with optional_hook(_NO_PROGRESS):
+            stages = _stages_decoder.decode(self._to_json(self._store.activeStages()))
+            return {stage.stage_id: stage.input_records for stage in stages}
+        return {}
+
+    def fetching(self) -> set[int]:
+        """Return the stages with a task that is waiting for records from Kafka. This takes thread dumps."""
+        with optional_hook(_NO_PROGRESS):
+            executors = [executor.id for executor in self.executors() if executor.is_active] or ["driver"]
+            dumps = (self._to_json(self._context.getExecutorThreadDump(executor)) for executor in executors)
+            threads = (thread for dump in dumps for thread in _threads_decoder.decode(dump) or ())
+            names = (thread.thread_name for thread in threads if _FETCH in bytes(thread.stack_trace))
+            return {int(stage) for name in names for stage in re.findall(r" in stage (\d+)\.", name)}
+        return set()
 
     def exclude(self, executor: str) -> bool:
         """Offer an executor no more tasks, and return whether that worked.

@@ -94,10 +94,15 @@ def position_event_query(
     _commit_changes(output, topics.join(beginnings) | known)  # first: the checkpoint may be their only source
     if outdated is not None:
         say(f"the checkpoint {checkpoint} {outdated}; resuming from the committed offsets of {output.name}")
-        drop_checkpoint(checkpoint)
-        for pin in () if SCHEME in index else pins(index):  # in a store, they could be a successor's
-            files.remove(pin)
+        discard_event_checkpoint(checkpoint, index)
     return known
+
+
+def discard_event_checkpoint(checkpoint: Path, index: str) -> None:
+    """Remove the event query's checkpoint and its pins. The group must have offsets to resume from."""
+    drop_checkpoint(checkpoint)
+    for pin in () if SCHEME in index else pins(index):  # in a store, they could be a successor's
+        files.remove(pin)
 
 
 def _why_outdated(

@@ -43,6 +43,7 @@ from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, deco
 from tocsin.stream.workers.notifications import ROW_BYTES, encode_notifications
 from tocsin.stream.workers.prober import prober
 from tocsin.stream.workers.ratifier import Answered, ratifier
+from tocsin.stream.workers.task_progress import TaskProgress
 from tocsin.stream.workers.tombstones import match_tombstones, without_bodies
 
 __all__ = ["GREGORIAN_MILLIS", "ROW_BYTES", "MatchTask", "MatchedBlock", "Record"]
@@ -97,6 +98,7 @@ def run_batches(run: MatchRun, batches: Iterator[pa.RecordBatch]) -> Iterator[pa
         for records in [pending] if snapshot.with_policies is None else _by_partition(pending):
             yield from _match_slices(run, snapshot, records)
             yield from run.marks(records, always=True)
+    run.progress.withdraw()
 
 
 @cache
@@ -127,6 +129,7 @@ class MatchRun:
     unmarked_bytes: int = 0
 
     def __post_init__(self) -> None:
+        self.progress = TaskProgress(self.task.spool.folder, self.task.report_seconds)
         self.events_at_once = min(self.events_at_once, self.task.boundary_events or self.events_at_once)
 
     def answer(self, matched: MatchedBlock) -> Iterator[pa.RecordBatch]:
@@ -278,6 +281,7 @@ def _match_parts(
             else:
                 answered = Answered(records, block.rows, result)
             _ratify(run, answered, part.block)
+        run.progress.advance()
         yield from run.marks(records)
         start = stop
 

@@ -1,4 +1,4 @@
-"""Tells the driver how far an indexing task is, through the name of an empty file in the spool.
+"""Tells the driver how far a task is, through the name of an empty file in the spool.
 
 Spark returns nothing from a task before it ends. The spool is the one place that every task shares with the driver.
 """
@@ -17,6 +17,9 @@ from tocsin.stream.formats.spool import PROGRESS_SUFFIX
 REPORT_SECONDS = 1.0
 """The pause between two reports of a task, and before its first."""
 
+REPORTS_PER_STALL = 4
+"""A matching task reports this often in ``metrics.stall_seconds``, so an ordinary micro-batch never does."""
+
 REPORTED_RECORDS = 100
 """A task with this many records also reports its end, because a long micro-batch can consist of many short tasks."""
 
@@ -32,11 +35,12 @@ class Work(NamedTuple):
 class TaskProgress:
     """Counts the steps of one task. Only a step causes a report, so a task that is stuck reports nothing."""
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: str, seconds: float | None = None) -> None:
+        self._seconds = REPORT_SECONDS if seconds is None else seconds
         self._prefix = f"{folder}/{uuid.uuid4().hex}"
         self._steps = self._read = self._compiled = 0
         self._file: str | None = None
-        self._due = time.monotonic() + REPORT_SECONDS
+        self._due = time.monotonic() + self._seconds
 
     def count_record(self, count: int = 1) -> None:
         """Count a record that was read, or several as one step."""
@@ -56,6 +60,12 @@ class TaskProgress:
             self._steps += 1
             self._report()
 
+    def withdraw(self) -> None:
+        """Remove the latest report, for a query that does not empty its spool before each pass."""
+        if self._file is not None:
+            with suppress(TocsinError, OSError):
+                transfer_files.remove(self._file)
+
     def _report(self) -> None:
         file = f"{self._prefix}-{self._steps}-{self._read}-{self._compiled}{PROGRESS_SUFFIX}"
         with suppress(TocsinError, OSError):  # if the fault lasts, writing the segment reports it
@@ -64,7 +74,7 @@ class TaskProgress:
             previous, self._file = self._file, file
             if previous is not None:
                 transfer_files.remove(previous)
-        self._due = time.monotonic() + REPORT_SECONDS
+        self._due = time.monotonic() + self._seconds
 
 
 def read_work(folder: str) -> Work:

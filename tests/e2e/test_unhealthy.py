@@ -1,6 +1,8 @@
-"""An instance whose driver runs, but which cannot match, gives way to a standby and rejoins."""
+"""An instance whose driver runs, but which cannot match, gives way to a standby and rejoins. A slow one stays."""
 
+import random
 import signal
+from base64 import b64encode
 from contextlib import ExitStack
 
 import pytest
@@ -8,6 +10,7 @@ import pytest
 from benchmarks.support import processes
 from tests.e2e.harness import PATIENCE
 from tests.e2e.test_standby import MATCHING, STANDING_BY, Pair
+from tests.support.stream.quota import set_fetch_quota
 from tests.support.stream.scrape import get, samples
 from tests.support.waiting import wait_for
 from tocsin.stream.common.lock import read_holder
@@ -71,6 +74,7 @@ def test_frozen_workers_give_way_and_expired_offsets_repeat_nothing(broker, tmp_
         first.arm("task.produced", signal.SIGSTOP)
         pair.swap()
         first.await_words("unhealthy, leaving the election for 10 s: micro-batch")
+        assert "has stalled; taking" in second.process.log.read_text()
         first.await_words(STANDING_BY)
 
         assert (first.stop(), second.stop()) == (0, 0)
@@ -82,3 +86,20 @@ def test_frozen_workers_give_way_and_expired_offsets_repeat_nothing(broker, tmp_
         pair.swap()
         first.await_words("resuming where the job stopped")
         pair.check_alert_state()
+
+
+def test_an_instance_that_reads_slowly_under_a_fetch_quota_stays_active(broker, spark, tmp_path):
+    """4 MB at 40 kB/s, in bursts that are further apart than the limit on a stall."""
+    name, noise = "slow-reader", random.Random(1).randbytes
+    settings = {"metrics.stall_seconds": 10, "kafka.java.client.id": name, "kafka.java.default.api.timeout.ms": 60_000}
+    with ExitStack() as cleanup:
+        pair = Pair(broker.bootstrap_servers, tmp_path, cleanup, spark, **settings)
+        pair.await_roles("active", "standby")
+        set_fetch_quota(broker.bootstrap_servers, name, 40_000)
+        pair.client.subscribe({"slow": {"filter": "text exists"}})
+        places = pair.client.publish([{"text": b64encode(noise(750)).decode()} for _ in range(4_000)])
+        pair.client.await_committed(pair.active.events_group, pair.active.topics.events)
+        slow = [found["event"] for found in pair.client.found if found["subscription"] == "slow"]
+        assert sorted((event["partition"], event["offset"]) for event in slow) == sorted(places)
+        assert "unhealthy" not in pair.active.process.log.read_text()
+        assert MATCHING not in pair.standby.process.log.read_text()

@@ -17,7 +17,7 @@ from tocsin.stream.driver.batch_watch import BatchWatch
 from tocsin.stream.driver.context import JobContext
 from tocsin.stream.driver.health_watch import HealthWatch, ThreadWatch
 from tocsin.stream.monitoring import stalls
-from tocsin.stream.monitoring.instances import Instance
+from tocsin.stream.monitoring.instances import Instance, StalledBatch
 
 READY, LOADING = (Instance("other", 1, "standby", ready) for ready in (True, False))
 ACTIVE = Instance("other", 1, "active", True)
@@ -43,10 +43,11 @@ class Watched:
         self.jvm.stuck_seconds = lambda: self._age(self.stuck_since)
         self.context.state.jvm_silence = self.jvm.silent_seconds
         self.progress, self.running, output = IndexProgress(1, {0: 2}), [None, None], SimpleNamespace(committed={})
-        output.budget = TransactionBudget(60, 1)
+        output.budget, output.describe_delays, self.work = TransactionBudget(60, 1), list, 0
         prepared = SimpleNamespace(progress=self.progress, subscriptions_output=output, events_output=output)
         self.health = HealthWatch(self.context, None, self.jvm)
-        self.health.batches = BatchWatch(self.context, prepared, SimpleNamespace(running_batches=lambda: self.running))
+        queries = SimpleNamespace(running_batches=lambda: self.running)
+        self.health.batches = BatchWatch(self.context, prepared, queries, work_steps=lambda: self.work)
 
     def run(self, seconds, each_second=lambda: None):
         for _ in range(seconds):
@@ -172,6 +173,28 @@ def test_an_import_that_keeps_the_cores_from_the_events_is_no_reason_while_it_ad
         assert not election.has_resigned
         job.run(5)
         assert election.has_resigned
+
+
+@pytest.mark.parametrize("postponements", [{}, {1: "schema 7 is unavailable"}], ids=["first pass", "repeated"])
+def test_tasks_that_work_are_no_reason_and_no_stall_unless_they_repeat_their_work(job, postponements):
+    job.running, job.stuck_since, job.progress.postponements = [None, 7], 0.0, postponements
+    with job.health.candidacy() as election:
+        job.run(900, lambda: setattr(job, "work", job.now // 100))
+        assert not election.has_resigned
+        assert (job.context.state.stalls.problem() is None) == (not postponements)
+        job.run(125)
+        assert election.has_resigned
+
+
+def test_the_size_of_a_micro_batch_is_known_before_the_instance_gives_way(job):
+    (offsets := job.context.checkpoint / "events" / "offsets").mkdir(parents=True)
+    (offsets / "7").write_text('v1\n{}\n{"tocsin.events": {"0": 30, "1": 12}}')
+    job.running = [None, 7]
+    job.health.batches._prepared.events_output.committed = {0: 2}
+    job.run(59)
+    assert job.health.batches.find_stalled_batch() is None
+    job.run(2)
+    assert job.health.batches.find_stalled_batch() == StalledBatch(events=40, end=42)
 
 
 def test_the_backoff_doubles_up_to_a_limit_and_is_reset_after_a_healthy_hour(job):

@@ -29,6 +29,18 @@ def test_the_limit_follows_the_throughput_within_its_bounds(events, seconds, lim
     assert next_limit(events, seconds) == limit
 
 
+@pytest.mark.parametrize(("fixed", "normal"), [(None, 64_000), (10_000, 10_000)])
+def test_after_a_stall_the_limit_starts_low_and_grows_as_far_as_is_safe(monkeypatch, fixed, normal):
+    monkeypatch.setattr(batch_size, "set_read_limit", lambda query, limit: True)
+    size = BatchSize(fixed, stalled_events=4_000, stall_seconds=10)
+    size.attach(object())
+    limits = [size.limit]
+    for seconds in (9.0, 2.5, 1 / 16):
+        size.observe(size.limit, seconds)
+        limits.append(size.limit)
+    assert limits == [1_000, 1_000, 2_000, normal]
+
+
 def test_spark_applies_a_new_limit_to_the_next_micro_batch(broker, spark, tmp_path, monkeypatch):
     """The limit is not a public part of Spark, so this test guards upgrades."""
     topic, client = f"t{uuid.uuid4().hex[:8]}", {"bootstrap.servers": broker.bootstrap_servers}
