@@ -82,11 +82,28 @@ def keeps_state(old: Definition, new: Definition) -> bool:
     return old.policy == new.policy or compile_policy(old.policy).identity == compile_policy(new.policy).identity
 
 
+def observes_keys(definition: Definition) -> bool:
+    """Return whether any event of a key can end a subscription's run, even one that does not name the subscription."""
+    options = compile_policy(definition.policy).options
+    return options.on_change and not options.until and not definition.scope
+
+
+def can_judge_for(old: Definition, new: Definition | None) -> bool:
+    """Return whether a new version can judge the events that the old one has matched. None stands for a removal."""
+    if new is None or new.paused or not keeps_state(old, new) or observes_keys(old) != observes_keys(new):
+        return False
+    (old_start, old_end), (start, end) = _period(old), _period(new)
+    return not observes_keys(old) or (start <= old_start and old_end <= end)
+
+
+def _period(definition: Definition) -> tuple[int, int]:
+    start = at.NEVER if definition.not_before is None else definition.not_before
+    return start, -at.NEVER if definition.not_after is None else definition.not_after
+
+
 def defined_row(definition: Definition) -> tuple[int, ...]:
     """Return a subscription's `DEFINED_COLUMNS`."""
-    start = at.NEVER if definition.not_before is None else definition.not_before
-    end = -at.NEVER if definition.not_after is None else definition.not_after
-    return *compile_policy(definition.policy).row, start, end, definition.compared, definition.paused, 1
+    return *compile_policy(definition.policy).row, *_period(definition), definition.compared, definition.paused, 1
 
 
 def attribute_mask(names: Iterable[str]) -> int:

@@ -33,10 +33,11 @@ Int64s = npt.NDArray[np.int64]
 FORMAT = 2
 """The version of this layout. Release 0.2.0 wrote format 1, which `tocsin.index.alerts.upgrade` converts."""
 
-FIRST_RULES, CURRENT_RULES = 1, 3
+FIRST_RULES, CURRENT_RULES = 1, 4
 """The versions of the rules. The first, of release 0.2.0, is needed to replay its log with the same results.
 
-Version 2, of release 0.3.0, differs from 3 only in the order in which the job merges partitions.
+Version 2, of release 0.3.0, differs from 3 only in the order in which the job merges partitions. Version 3, of release
+0.4.0, differs from 4 only in that an edit discards the matches that wait for the merge.
 """
 
 NONE = -1

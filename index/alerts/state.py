@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from itertools import repeat
 from typing import Any, NamedTuple, Self, cast
 
@@ -154,6 +155,18 @@ class AlertState:
             self._define(versions, since)
         if len(self._removed) > max(1_000, len(self._slots), self.keys // 8):
             self._compact()
+
+    @contextmanager
+    def restricted_to(self, ids: Iterable[bytes], since: int) -> Iterator[None]:
+        """Let `process` apply events to these subscriptions alone. Afterwards they ignore those before ``since``."""
+        slots, starts = [self._slots[id_] for id_ in ids], self._tables.rules[:, at.SINCE].copy()
+        self._tables.rules[:, at.SINCE] = at.NOWHERE
+        self._tables.rules[slots, at.SINCE] = starts[slots]
+        starts[slots] = np.maximum(starts[slots], since)
+        try:
+            yield
+        finally:
+            self._tables.rules[:, at.SINCE] = starts
 
     def start_deadlines(self, time: int) -> None:
         """Start the deadlines of new expected keys, of evicted ones if there is room, and of resumed subscriptions."""

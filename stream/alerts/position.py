@@ -4,7 +4,7 @@ The group ``NAME-alerts`` has two offsets with the same metadata. One is in the 
 topic, because Kafka deletes a topic's offsets with the topic, and the job must notice that it has lost its state. The
 same transaction writes the position to the log, where it outlasts the offsets and tells whose log this is.
 
-A stored position has the version of the rules in front of the topic's id, as in ``rules-3:ID``. Releases 0.2.0 and
+A stored position has the version of the rules in front of the topic's id, as in ``rules-4:ID``. Releases 0.2.0 and
 0.3.0 ignore new fields, but take this for the id of another topic, and so refuse a log that they would misread.
 """
 

@@ -7,6 +7,9 @@ A *round* is the messages up to the next marker. At the marker:
 2. Merge the waiting events up to the watermark by time, and pass them through the state. The others keep waiting.
 3. Advance the clock.
 
+A version of a policy gets no more matches after an edit. If the new version cannot take the waiting ones over, the old
+one judges them first, whatever the watermark. They keep waiting for all other policies.
+
 The rounds of release 0.2.0 have no watermark, and run under the rules of that release.
 """
 
@@ -19,7 +22,8 @@ import msgspec
 import numpy as np
 
 from tocsin.index.alerts import columns as col
-from tocsin.index.alerts.definitions import keeps_state
+from tocsin.index.alerts.batch import AlertBatch
+from tocsin.index.alerts.definitions import Definition, can_judge_for, keeps_state, observes_keys
 from tocsin.index.alerts.firings import Firings
 from tocsin.index.alerts.layout import CURRENT_RULES, FIRST_RULES, NEVER
 from tocsin.index.alerts.state import AlertState
@@ -126,6 +130,9 @@ class LogReplay:
             if changes.completes:
                 removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
         self.state.set_rules(CURRENT_RULES)
+        if changes.judges_waiting and self.waiting.size:
+            versions = dict.fromkeys(removed) | {new.id: new for new in changes.changed}
+            yield from self._judge_waiting(offset, versions)
         self.state.update(changes.changed, removed, since=offset)
         if changes.completes and self._skipped_at is not None:
             yield from self._release(-NEVER)  # they precede the gap, and can set deadlines too
@@ -133,6 +140,21 @@ class LogReplay:
             self._skipped_at = None
         self.state.start_deadlines(now)
         self.last_change = changes.number
+
+    def _judge_waiting(self, offset: int, versions: dict[bytes, Definition | None]) -> Iterator[Firings]:
+        """Pass the waiting events through those subscriptions whose new version would ignore them."""
+        active = (old for old in map(self.state.get, versions) if old is not None and not old.paused)
+        ending = {old.id: old for old in active if not can_judge_for(old, versions[old.id])}
+        observes = any(map(observes_keys, ending.values()))
+
+        def is_relevant(batch: AlertBatch) -> bool:
+            has_keys = observes and col.OBSERVED in batch.groups[col.ROLE]
+            return has_keys or not ending.keys().isdisjoint(batch.ids)
+
+        if ending:
+            with self.state.restricted_to(ending, since=offset):
+                for batch, order in self.waiting.peek(is_relevant):
+                    yield from self.state.process(batch, order)
 
     def _add_matches(self, offset: int, matches: Matches) -> None:
         stream, self.warnings = (matches.topic, matches.partition, matches.shard), matches.warnings

@@ -215,7 +215,7 @@ class AlertStage:
                     if size >= TRANSACTION_BYTES or len(rows) >= most:
                         self._commit(rows, reached(count), reached(count - len(rows)))
                         size, rows = 0, []
-        if is_replay or not (statuses.any() or message.key == MARKER_KEY):
+        if is_replay or not (statuses.any() or message.key == MARKER_KEY or self.log.state.totals != totals):
             return
         if statuses.any() or time.monotonic() > self._committed_at + IDLE_COMMIT_SECONDS:
             self._commit(rows, replace(before, offset=offset + 1, delivered=0), reached(count - len(rows)))

@@ -15,7 +15,8 @@ from __future__ import annotations
 
 import heapq
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import closing
 from itertools import accumulate, groupby
 from pathlib import Path
 from typing import NamedTuple
@@ -138,6 +139,14 @@ class WaitingEvents:
             for message in self._all():
                 message.place = self._spool.add(old.read(message.place))
             old.close()
+
+    def peek(self, is_wanted: Callable[[AlertBatch], bool]) -> Iterator[Merged]:
+        """Yield all events of the wanted messages, merged as by `release`. They keep waiting."""
+        with closing(WaitingEvents(self._folder)) as copy:
+            for message, batch in self.messages():
+                if is_wanted(AlertBatch.decode(batch)):
+                    copy.add(msgspec.structs.replace(message), batch)
+            yield from copy.release(-NEVER)
 
     def close(self) -> None:
         """Discard the messages."""

@@ -75,6 +75,8 @@ class ChangeList(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fi
         The driver's time, or None if release 0.2.0 wrote the list.
     completes
         Whether the run has now listed all subscriptions. Those that it has not listed are removed.
+    judges_waiting
+        Whether the old versions first judge their waiting events. Up to release 0.4.0, they did not.
     """
 
     number: int
@@ -82,6 +84,7 @@ class ChangeList(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fi
     removed: list[bytes]
     now: int | None = None
     completes: bool = False
+    judges_waiting: bool = False
 
 
 class Matches(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):

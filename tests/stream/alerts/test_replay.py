@@ -38,46 +38,73 @@ QUIET = {"filter": "x = 1", "alert": {"per": "k", "silence": "1m", "resolved": T
 class Model:
     """A job and the oracle, which see the same subscriptions and events. Keys are spread over all partitions.
 
+    Each subscription has an oracle of its own, because an edit in a backlog divides only its events.
     With ``wrong_clocks``, producers with keys of their own add records with wrong times.
     """
 
     def __init__(self, seed, folder, shards, wrong_clocks=False):
         self.wrong_clocks, self.last_wrong = wrong_clocks, [-record_times.WINDOW] * PARTITIONS
-        self.rng, self.log, self.oracle = random.Random(seed), LocalLog(folder, PARTITIONS, shards), AlertOracle()
-        self.now, self.given, self.wanted = 1_000 * MINUTE, {}, []
+        self.rng, self.log = random.Random(seed), LocalLog(folder, PARTITIONS, shards)
+        self.oracles = {f"s{number}": AlertOracle() for number in range(16)}
+        self.now, self.clock, self.given, self.wanted = 1_000 * MINUTE, 0, {}, []
+        self.alerts_at_edits = 0
 
     def edit(self, count):
         rng, edits = self.rng, {}
-        for id_ in [f"s{rng.randrange(16)}" for _ in range(count)]:
+        for id_ in rng.choices(list(self.oracles), k=count):
             if id_ not in self.given or rng.random() < 0.3:
                 self.given[id_] = {"filter": random_filter(rng), "alert": random_policy(rng)}
             if "scope" not in self.given[id_] or rng.random() < 0.1:
                 self.given[id_]["scope"] = random_scope(rng)
             fields = self.given[id_] | {"alert": vary_policy(rng, self.given[id_]["alert"])}
             edits[id_] = None if rng.random() < 0.1 else fields | {"paused": rng.random() < 0.2}
+        self._subscribe(edits)
+
+    def _edit_in_backlog(self, unjudged):
+        """End the versions of some policies. Each judges the events that have been read, and the next one the rest."""
+        rng, edits, before = self.rng, {}, len(self.log.alerts)
+        for id_ in rng.sample(sorted(self.given), 2):
+            fields, epoch = self.given[id_], {"epoch": str(len(self.log.messages))}
+            endings = [
+                {"filter": random_filter(rng), "alert": random_policy(rng) | epoch},
+                {"alert": fields["alert"] | epoch},
+                {"scope": f"tenant != '{len(self.log.messages)}'"},
+            ]
+            self.given[id_] = fields | rng.choice(endings)
+            edits[id_] = rng.choice([self.given[id_], self.given[id_], fields | {"paused": True}, None])
+            read = [one for one in unjudged[id_] if one[1][1] < self.log.committed[one[1][0]]]
+            unjudged[id_] = [one for one in unjudged[id_] if one not in read]
+            self._judge(id_, read)
+        self._subscribe(edits)
+        self.alerts_at_edits += len(self.log.alerts) - before
+
+    def _subscribe(self, edits):
         for id_, subscription in self.log.subscribe(edits, self.now).items():
-            self.oracle.put(subscription) if subscription else self.oracle.remove(id_)
-        self.oracle.start_deadlines(self.now)
+            self.oracles[id_].put(subscription) if subscription else self.oracles[id_].remove(id_)
+            self.oracles[id_].start_deadlines(self.now)
 
     def live(self):
         """One micro-batch that reads everything: of all partitions, or of one in which some producers are delayed."""
         rng = self.rng
         if rng.random() < 0.3:
-            self._finish(sorted(self._publish(rng.randrange(30), [0], [1] * PARTITIONS)))
+            events = sorted(self._publish(rng.randrange(30), [0], [1] * PARTITIONS))
         else:
             delays = [0] if self.wrong_clocks else [0, 0, 0, 0, 2 * SECOND, 2 * MINUTE]
-            self._finish(self._publish(rng.randrange(30), delays, rng.sample([1, 0, 0], PARTITIONS)))
+            events = self._publish(rng.randrange(30), delays, rng.sample([1, 0, 0], PARTITIONS))
+        self._finish(dict.fromkeys(self.oracles, events))
 
     def backlog(self):
-        """A burst in one partition, and micro-batches that end anywhere. The result is that of time order."""
-        rng, log, clock = self.rng, self.log, max(self.oracle.clock, 0)
-        events = self._publish(150, [0], rng.sample([1, 2, 10], PARTITIONS))
+        """A burst in one partition, micro-batches that end anywhere, and edits. The result is that of time order."""
+        rng, log, clock = self.rng, self.log, self.clock
+        unjudged = dict.fromkeys(self.oracles, sorted(self._publish(150, [0], rng.sample([1, 2, 10], PARTITIONS))))
         for _ in range(rng.randrange(2, 9)):
             ends = zip(log.committed, map(len, log.events), strict=True)
             log.batch([min(start + rng.choice([0, 1, 5, 30]), end) for start, end in ends], clock)
             if rng.random() < 0.3:
                 log.restart()
-        self._finish(sorted(events))
+            if rng.random() < 0.4:
+                self._edit_in_backlog(unjudged)
+        self._finish(unjudged)
 
     def _publish(self, count, delays, shares):
         events = []
@@ -99,12 +126,17 @@ class Model:
                 self.log.publish(partition, event, self.now + rng.choice(shifts) * SECOND)
             self.last_wrong[partition] = len(own)
 
-    def _finish(self, events):
+    def _judge(self, id_, events):
         for time, origin, event in events:
-            self.wanted += self.oracle.process(decode_event(json.dumps(event).encode(), time), origin)
+            self.wanted += self.oracles[id_].process(decode_event(json.dumps(event).encode(), time), origin)
+
+    def _finish(self, unjudged):
         self.now += self.rng.choice([0, 3 * MINUTE])
-        self.log.batch(clock=self.now - 5 * SECOND)
-        self.wanted += self.oracle.advance(self.now - 5 * SECOND)
+        self.clock = self.now - 5 * SECOND
+        self.log.batch(clock=self.clock)
+        for id_, events in unjudged.items():
+            self._judge(id_, events)
+            self.wanted += self.oracles[id_].advance(self.clock)
 
 
 def play(model, monkeypatch):
@@ -129,10 +161,12 @@ def test_mixed_late_and_keyless_streams_give_the_oracles_alerts(seed, shards, tm
     play(model := Model(seed, tmp_path, shards), monkeypatch)
     assert by_key(map(as_oracle_alert, model.log.alerts)) == by_key(model.wanted)
     assert len(model.wanted) > 300
+    assert model.alerts_at_edits
     assert model.log.replay.waiting.size == 0
     state = model.log.replay.state
     listed = Counter((one.subscription.id.decode(), one.status, one.since) for one in state.incidents(state.ids()))
-    assert listed == Counter((one.id, one.status, one.since) for one in model.oracle.firing())
+    firing = (one for oracle in model.oracles.values() for one in oracle.firing())
+    assert listed == Counter((one.id, one.status, one.since) for one in firing)
 
 
 @pytest.mark.usefixtures("short_windows")
@@ -175,18 +209,6 @@ def test_a_record_that_is_stamped_now_does_not_block_its_partition(tmp_path):
     for end in ([1, 0], [8, 12], None):
         log.batch(end)
     assert len(log.alerts) == 20
-
-
-def test_waiting_matches_count_for_no_newer_policy(tmp_path):
-    log = LocalLog(tmp_path)
-    log.subscribe(dict.fromkeys(["kept", "replaced", "paused"], run := {"filter": "x = 1", "alert": RUN}))
-    log.publish(0, {"x": 1, "k": "a"}, 5 * MINUTE)
-    log.publish(1, {}, 0)
-    log.batch([1, 0])
-    log.subscribe({"replaced": {"filter": "x = 1", "alert": RUN | {"epoch": "2"}}, "paused": run | {"paused": True}})
-    log.subscribe({"paused": run})
-    log.batch()
-    assert log.statuses() == [("kept", "firing", 0)]
 
 
 def test_a_producer_that_is_always_late_causes_one_alert(tmp_path):

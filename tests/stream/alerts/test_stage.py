@@ -28,6 +28,7 @@ from tocsin.stream.config.query_names import alert_topic_of
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.counts import recorder
 from tocsin.stream.counts.store import AlertCount, alert_counts
+from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 from tocsin.stream.kafka import clients
 
 STAGE_PLACES = ["alerts.produced", "alerts.offsets-sent", "alerts.committed", "alerts.snapshot"]
@@ -155,11 +156,26 @@ def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job
     batch_until_killed(job)
     job.subscribe({"pair": {"filter": "x = 1", "alert": {"per": ["k"], "cooldown": "1m"}}})
     job.start().batch()
-    assert statuses(job)[1:] == [("pair", 1, 1, "firing")]
-    assert [n["alert"]["key"] for n in job.alerts()[1:]] == [{"k": ["a"]}]
+    assert statuses(job)[1:] == [("pair", 0, 2, "firing"), ("pair", 1, 1, "firing")], "each version judges one"
+    assert [n["alert"]["key"] for n in job.alerts()[1:]] == [{}, {"k": ["a"]}]
 
 
 @pytest.mark.usefixtures("short_windows")
+def test_the_alerts_that_an_edit_releases_are_delivered_once_despite_a_kill(job_with, armed, monkeypatch):
+    monkeypatch.setattr(stage, "ALERTS_AT_ONCE", 2)
+    job, limit = job_with("job.max_matches_at_once=2"), {"per": "k", "sum": "n", "over": 1000, "within": "1h"}
+    job.subscribe({"s": {"filter": "n > 0", "alert": limit}})
+    for number in range(10):
+        job.publish(number % 2, {"k": number, "n": 2500}, number)
+    job.start().batch({0: 5, 1: 0})
+    assert job.alerts() == []
+    job.subscribe({"s": {"filter": "n > 0", "alert": limit | {"over": 2000}}})
+    armed["alerts.committed"] = 0
+    batch_until_killed(job)
+    job.start().batch()
+    assert statuses(job) == [("s", partition, offset, "firing") for partition in (0, 1) for offset in range(5)]
+
+
 def test_too_many_wrong_times_are_counted_and_logged_once(job_with):
     job = job_with()
     job.subscribe({"s": COOLDOWN})
@@ -173,7 +189,7 @@ def test_too_many_wrong_times_are_counted_and_logged_once(job_with):
     assert sum("timestamps in partition 1 of" in line for line in job.run.log) == 1
 
 
-def test_a_restart_delivers_unprocessed_matches_without_new_events_but_none_for_a_removed_id(job_with, armed):
+def test_a_restart_delivers_unprocessed_matches_without_new_events_even_for_a_removed_id(job_with, armed):
     job = job_with("job.commit=tasks")
     job.subscribe({"kept": COOLDOWN, "removed": COOLDOWN, "edited": COOLDOWN | {"filter": "x = 2"}})
     job.publish(0, {"x": 1})
@@ -182,7 +198,7 @@ def test_a_restart_delivers_unprocessed_matches_without_new_events_but_none_for_
     batch_until_killed(job)
     job.subscribe({"removed": None, "edited": {"filter": "x = 2", "alert": {"cooldown": "1m"}}})
     job.start().advance(0)
-    assert statuses(job) == [("kept", 0, 0, "firing")]
+    assert sorted(statuses(job)) == [("kept", 0, 0, "firing"), ("removed", 0, 0, "firing")]
 
 
 def test_a_backlog_raises_no_silence_and_a_removed_subscription_none_at_all(job_with):

@@ -58,7 +58,8 @@ class LocalLog:
         self.task = msgspec.structs.replace(self.task, version=version)
         snapshot = index_reader(self.task.index).at(version)
         segments = [(live.segment, live.dead) for live in snapshot.segments if live.segment.info.alerts]
-        self.write(CHANGES_KEY, ChangeList(0, *self.tracker.compare(segments, self.replay.state), now))
+        changes = self.tracker.compare(segments, self.replay.state)
+        self.write(CHANGES_KEY, ChangeList(0, *changes, now, judges_waiting=True))
         return records
 
     def publish(self, partition, event, time, key=None, headers=()):

@@ -1,0 +1,84 @@
+"""An edit loses no match that waits for the watermark, and changes no alert of another policy."""
+
+import pytest
+
+from tests.support.alert_workload import MINUTE
+from tests.support.stream.local_log import LocalLog
+from tocsin.stream.encoding.alert_log import CHANGES_KEY
+
+RUN = {"filter": "x = 1", "alert": {"per": "k", "on_change": True, "resolved": True}}
+LIMIT = {"filter": "x = 1", "alert": {"per": "k", "sum": "amount", "over": 1000, "within": "1h"}}
+
+
+def with_options(subscription, **options):
+    return subscription | {"alert": subscription["alert"] | options}
+
+
+def in_backlog(folder, subscriptions, *events):
+    """Return a log in which these events wait, one a minute from minute 5, because another partition is unread."""
+    log = LocalLog(folder)
+    log.subscribe(subscriptions)
+    for minute, event in enumerate(events, 5):
+        log.publish(0, {"k": "a"} | event, minute * MINUTE)
+    log.publish(1, {}, 0)
+    log.batch([len(events), 0])
+    assert log.alerts == []
+    return log
+
+
+@pytest.mark.parametrize(
+    "edits",
+    [
+        [with_options(LIMIT, over=2000)],
+        [LIMIT | {"scope": "k exists"}],
+        [RUN],
+        [{"filter": "x = 1"}],
+        [None],
+        [None, LIMIT],
+        [LIMIT | {"paused": True}, LIMIT],
+    ],
+    ids=["limit", "scope", "replacement", "no policy", "removal", "removal and return", "pause"],
+)
+def test_a_waiting_match_is_judged_once_by_the_policy_that_it_matched(edits, tmp_path):
+    log = in_backlog(tmp_path, {"edited": LIMIT, "other": LIMIT}, {"x": 1, "amount": 600}, {"x": 1, "amount": 2500})
+    for edit in edits:
+        log.subscribe({"edited": edit})
+        log.restart()
+    assert log.statuses() == [("edited", "firing", 1)]
+    log.batch()
+    assert [(n["subscription"], n["alert"]["total"]) for n in log.alerts] == [("edited", 3100), ("other", 3100)]
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [with_options(RUN, until="x = 0"), RUN | {"not_after": "1970-01-01T00:01:00Z"}, None],
+    ids=["until", "validity", "removal"],
+)
+def test_a_waiting_event_ends_the_run_of_the_edited_policy_alone(edit, tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"edited": RUN, "other": RUN})
+    log.publish(0, {"x": 1, "k": "a"}, 0)
+    log.batch()
+    log.publish(0, {"x": 0, "k": "a"}, 5 * MINUTE)
+    log.publish(1, {"x": 1, "k": "a"}, MINUTE)
+    log.batch([2, 0])
+    log.subscribe({"edited": edit})
+    assert log.statuses()[2:] == [("edited", "resolved", 1)]
+    log.batch()
+    assert log.statuses()[3:] == [("other", "resolved", 1)]
+
+
+def test_an_edit_that_ignores_no_match_keeps_the_order_of_time(tmp_path):
+    quiet = {"filter": "x = 1", "alert": {"per": "k", "silence": "90s"}}
+    log = in_backlog(tmp_path, {"s": quiet}, {"x": 1}, {}, {"x": 1})
+    log.publish(1, {"x": 1, "k": "a"}, 6 * MINUTE)
+    log.subscribe({"s": with_options(quiet, expect=[{"k": "b"}]) | {"labels": {"new": "label"}}}, now=8 * MINUTE)
+    log.batch()
+    assert log.alerts == [], "without the match in the other partition, the key would have been silent"
+
+
+def test_an_edit_in_the_log_of_release_0_4_0_still_discards_them(tmp_path):
+    log = in_backlog(tmp_path, {"s": LIMIT}, {"x": 1, "amount": 2500})
+    log.write(CHANGES_KEY, (1, [], [b"s"], 0, False))
+    log.batch()
+    assert log.alerts == [], "the position counts the alerts of that release"
