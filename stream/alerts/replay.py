@@ -62,6 +62,8 @@ class LogReplay:
         Messages for the job's log about the latest `Start`.
     warnings, disorder
         Those of the latest `Matches`, and the `tocsin.stream.alerts.timeline.Bounds.disorder` of its records.
+    replayed
+        The number of its records with a replay timestamp, except for those that another shard has logged.
     """
 
     def __init__(self, folder: Path | None) -> None:
@@ -70,7 +72,8 @@ class LogReplay:
         self.marker: Marker | None = None
         self.notes: list[str] = []
         self.warnings: dict[str, str] = {}
-        self.disorder = 0
+        self.disorder = self.replayed = 0
+        self._last_replayed: dict[tuple[str, int], int] = {}
         self._listed: set[bytes] | None = None
         self._skipped_at: int | None = None  # only from a start to its listing, so no snapshot stores it
         self._old_round = _OldRound(folder)
@@ -107,7 +110,7 @@ class LogReplay:
         self._old_round.waiting.close()
 
     def _start(self, start: Start) -> None:
-        self.notes, self._listed = [], set()
+        self.notes, self._listed, self._last_replayed = [], set(), {}
         if (ahead := self.state.clock - start.now) > 0:
             self.state.set_back(start.now - start.grace)
             self.notes.append(
@@ -172,10 +175,16 @@ class LogReplay:
             reached = timeline.reached
         if self.disorder:
             self.warnings[f"disorder of {matches.topic}"] = _describe_disorder(matches)
+        self.replayed = self._count_replayed(matches)
         if matches.batch:
             self.waiting.add(message, matches.batch)
         self.progress.offsets.setdefault(matches.topic, {})[matches.partition] = matches.end
         self.progress.times.setdefault(matches.topic, {})[matches.partition] = reached
+
+    def _count_replayed(self, matches: Matches) -> int:
+        last = self._last_replayed.get(partition := (matches.topic, matches.partition), -1)
+        self._last_replayed[partition] = max([last, *matches.replayed])
+        return sum(offset > last for offset in matches.replayed)
 
     def _end_round(self, marker: Marker) -> Iterator[Firings]:
         alert_log.check_rules(marker.rules)

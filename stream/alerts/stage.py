@@ -184,6 +184,7 @@ class AlertStage:
         elif message.key.startswith(MATCHES_PREFIX) and not self.is_recovering:
             self._warn(self.log.warnings)
             self._context.instruments.disorder(self.log.disorder)
+            self._context.instruments.replayed(self.log.replayed)
 
     def _warn(self, warnings: Mapping[str, str]) -> None:
         for name, warning in warnings.items():

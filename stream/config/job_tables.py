@@ -226,6 +226,13 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
             "subscription's filter nor its until."
         ),
     ] = False
+    alert_ignore_replay_timestamp: Annotated[
+        bool,
+        Meta(
+            description="Whether alert policies ignore the header tocsin-replay-timestamp, with which any producer can "
+            "backdate an event. A replayed dead letter then counts at the time of its replay."
+        ),
+    ] = False
 
     @property
     def forwards(self) -> bool:

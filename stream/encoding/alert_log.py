@@ -106,6 +106,8 @@ class Matches(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_field
         Those of all records, or None if release 0.3.0 wrote the message.
     strays
         A bit for each event in ``batch``; see `tocsin.index.alerts.ordering`.
+    replayed
+        The offsets of the records that have a replay timestamp, for the metrics. The state does not depend on them.
     """
 
     topic: str
@@ -119,6 +121,7 @@ class Matches(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_field
     warnings: dict[str, str] = {}
     times: RecordTimes | None = None
     strays: bytes = b""
+    replayed: list[int] = []
 
     @property
     def key(self) -> bytes:

@@ -78,6 +78,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     manifest: bytes = b""
     keeps_unmatched: bool = False
     report_seconds: float = math.inf
+    ignores_replay_timestamp: bool = False
 
     @property
     def counts_unmatched(self) -> bool:

@@ -33,6 +33,9 @@ class AlertInstruments:
             "Records at which most recent timestamps of a partition had gone back in time.",
             registry=registry,
         )
+        self._replayed = Counter(
+            "tocsin_alert_replay_timestamps", "Events with the header tocsin-replay-timestamp.", registry=registry
+        )
         self._waiting = Gauge(
             "tocsin_alert_waiting_bytes", "Logged matches that wait for the watermark.", registry=registry
         )
@@ -69,6 +72,10 @@ class AlertInstruments:
     def disorder(self, records: int) -> None:
         """Count records with more wrong times than the merge of partitions allows."""
         self._disorder.inc(records)
+
+    def replayed(self, records: int) -> None:
+        """Count records with a replay timestamp, whether the policies use it or not."""
+        self._replayed.inc(records)
 
     def state(self, keys: int, size: int, waiting: int) -> None:
         """Set the size of the state, and that of the waiting events."""

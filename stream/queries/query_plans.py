@@ -190,6 +190,7 @@ class QueryPlans:
             encoding=notification_encoding(self.settings),
             ratify=job.ratify,
             hides_unmatched=job.alert_hide_unmatched,
+            ignores_replay_timestamp=job.alert_ignore_replay_timestamp,
             keeps_unmatched=self.settings.topics.unmatched is not None,
             report_seconds=stall_seconds / REPORTS_PER_STALL,
         )

@@ -78,6 +78,8 @@ def sample_of_topic(settings: Settings, size: int) -> Sample:
     sample, valid = decode_records(settings, records)
     truncated = [key for key in ranges if ranges[key] != retained[key]]
     times = _merged_times(valid, _period_start(records, truncated, now), now)
+    if not settings.job.alert_ignore_replay_timestamp:
+        times = {at: _original_time(valid[at], time) for at, time in times.items()}
     grace = round(settings.job.alert_grace_seconds * 1e6)
     return sample._replace(history=History(times, now - grace, grace))
 
@@ -121,7 +123,7 @@ def _merged_times(records: list[Message], start: float, now: int) -> dict[int, i
     for at, record in sorted(enumerate(records), key=lambda pair: pair[1].offset() or 0):
         partitions[_partition_of(record)].append((at, alert_time(_timestamp_of(record), now)))
     merged = heapq.merge(*(partitions[key] for key in sorted(partitions)), key=itemgetter(1))
-    return {at: _original_time(records[at], time) for at, time in dropwhile(lambda pair: pair[1] < start, merged)}
+    return dict(dropwhile(lambda pair: pair[1] < start, merged))
 
 
 def _original_time(record: Message, time: int) -> int:

@@ -63,6 +63,7 @@ class MessageWriter:
         self._builder = BatchBuilder(snapshot, task.hides_unmatched)
         self._offsets: list[Int64s] = []
         self._times: list[Int64s] = []
+        self._replayed: list[int] = []
         self._partition, self._records = -1, 0
         self._warnings: dict[str, str | None] = {}
 
@@ -79,6 +80,8 @@ class MessageWriter:
         self._offsets.append(records.column("offset").to_numpy())
         self._times.append(times := _alert_times(records.column("millis").to_numpy(), now))
         if originals := original_timestamps(records):
+            self._replayed += self._offsets[-1][list(originals)].tolist()
+        if originals and not self._task.ignores_replay_timestamp:
             times = times.copy()
             times[list(originals)] = np.minimum(times[list(originals)], _alert_times([*originals.values()], now))
         self._builder.add(matches, partial(self._describe, block, times[rows], self._offsets[-1][rows]))
@@ -89,7 +92,8 @@ class MessageWriter:
         offsets, times = np.concatenate(self._offsets), np.concatenate(self._times)
         source = self._task.topic, self._partition, self._shard.number
         warnings = {name: text for name, text in self._warnings.items() if text}
-        message = Matches(*source, int(offsets[-1]) + 1, warnings=warnings, times=RecordTimes.of(times))
+        end = int(offsets[-1]) + 1
+        message = Matches(*source, end, warnings=warnings, times=RecordTimes.of(times), replayed=self._replayed)
         if (built := self._builder.finish()) is None:
             return Finished(message, int(offsets[0]), empty_rows(0), np.zeros(0, np.int64))
         batch, matches = built

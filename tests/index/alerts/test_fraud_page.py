@@ -9,6 +9,7 @@ import pytest
 
 from tests.support.index.alert_pair import check_timeline, find_timelines
 from tocsin import Matcher
+from tocsin.stream.config.settings import load_settings
 
 PAGE = (Path(__file__).parents[3] / "docs" / "fraud.md").read_text()
 TIMELINES = find_timelines(PAGE)
@@ -43,3 +44,9 @@ def test_the_rule_for_incomplete_payments_reports_each_one_that_a_sum_leaves_out
 @pytest.mark.parametrize(("subscription", "table"), TIMELINES, ids=range(len(TIMELINES)))
 def test_a_timeline_of_the_page(subscription, table):
     check_timeline(subscription, table)
+
+
+def test_the_settings_of_the_page_ignore_replay_timestamps(tmp_path):
+    (settings,) = re.findall(r"```toml\n(.*?)```", PAGE, re.DOTALL)
+    (file := tmp_path / "tocsin.toml").write_text(settings)
+    assert load_settings(file, [], {}).job.alert_ignore_replay_timestamp

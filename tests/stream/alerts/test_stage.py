@@ -160,7 +160,6 @@ def test_partitions_are_merged_by_time_even_if_they_commit_in_different_runs(job
     assert [n["alert"]["key"] for n in job.alerts()[1:]] == [{}, {"k": ["a"]}]
 
 
-@pytest.mark.usefixtures("short_windows")
 def test_the_alerts_that_an_edit_releases_are_delivered_once_despite_a_kill(job_with, armed, monkeypatch):
     monkeypatch.setattr(stage, "ALERTS_AT_ONCE", 2)
     job, limit = job_with("job.max_matches_at_once=2"), {"per": "k", "sum": "n", "over": 1000, "within": "1h"}
@@ -176,6 +175,20 @@ def test_the_alerts_that_an_edit_releases_are_delivered_once_despite_a_kill(job_
     assert statuses(job) == [("s", partition, offset, "firing") for partition in (0, 1) for offset in range(5)]
 
 
+@pytest.mark.parametrize(("ignores", "shards", "flagged"), [("false", 1, 0), ("true", 2, 9)])
+def test_a_replay_timestamp_is_counted_and_can_be_ignored(job_with, ignores, shards, flagged):
+    job = job_with(f"job.alert_ignore_replay_timestamp={ignores}", f"job.shards={shards}")
+    limit = {"per": "k", "sum": "n", "over": 1000, "within": "1h", "keep_window": True}
+    job.subscribe({id_: {"filter": "n > 0", "alert": limit} for id_ in "abcdef"})
+    job.publish(0, {"k": 1, "n": 600})
+    for _ in range(9):
+        job.publish(0, {"k": 1, "n": 600}, headers=[(ORIGINAL_TIME_HEADER, b"1000")])
+    job.start().batch()
+    assert len(job.alerts()) == 6 * flagged
+    assert job.run.metric("tocsin_alert_replay_timestamps_total") == 9
+
+
+@pytest.mark.usefixtures("short_windows")
 def test_too_many_wrong_times_are_counted_and_logged_once(job_with):
     job = job_with()
     job.subscribe({"s": COOLDOWN})

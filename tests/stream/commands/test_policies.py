@@ -271,7 +271,9 @@ def test_a_preview_has_the_jobs_grace_period_and_the_original_time_of_a_replayed
     fresh("topics")
     records = [{"value": '{"host": "a", "load": 95}'}, {"value": '{"host": "a", "load": 5}', "headers": replayed}]
     fresh.produce(fresh.events, [record | {"partition": 0, "timestamp": now - 120_000} for record in records])
-    assert alerts(fresh, "--per", "host", "--on-change", "--resolved")["resolved"] == 0
+    run = "--per", "host", "--on-change", "--resolved"
+    assert alerts(fresh, *run)["resolved"] == 0
+    assert alerts(fresh, *run, "--set=job.alert_ignore_replay_timestamp=true")["resolved"] == 1
     for grace, silent in ((5, 1), (3600, 0)):
         assert alerts(fresh, "--silence", "1m", f"--set=job.alert_grace_seconds={grace}")["silent"] == silent
 
