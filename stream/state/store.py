@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from itertools import compress
 from operator import not_
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 import numpy as np
@@ -23,12 +23,13 @@ from confluent_kafka import Message
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.formats.entries import Entry, decode_entry
-from tocsin.stream.state import entry_blocks, entry_rows
+from tocsin.stream.state import entry_blocks, entry_rows, status_row
 from tocsin.stream.state.block_format import DamagedBlock
 from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
 from tocsin.stream.state.entry_columns import Bools, EntryColumns, are_ordinary, decode_ordinary
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE, Digests, EntryRows
 from tocsin.stream.state.id_order import sort_by_id
+from tocsin.stream.state.status_row import LAYOUT, read_status, write_status
 from tocsin.stream.state.summary import (
     POSITION_KEY,
     Fingerprint,
@@ -43,9 +44,6 @@ __all__ = ["FILE", "IDS_AT_ONCE", "POSITION_KEY", "Fingerprint", "Position", "St
 
 FILE = "state.db"
 
-LAYOUT = 2
-"""Precedes the `Status` in the database. A release that cannot decode the two replaces the file, as if damaged."""
-
 PACKED_AT_ONCE = 512
 """Blocks are made of at least this many entries at a time. Fewer would leave too many small blocks."""
 
@@ -57,7 +55,7 @@ SCHEMA = f"""
     PRAGMA auto_vacuum = FULL;
     PRAGMA journal_mode = TRUNCATE;
     PRAGMA cache_size = -32768;
-    CREATE TABLE IF NOT EXISTS status (id INTEGER PRIMARY KEY, status BLOB NOT NULL);
+    {status_row.SCHEMA}
     {entry_rows.SCHEMA}
     {entry_blocks.SCHEMA}
 """
@@ -71,9 +69,6 @@ class Stored(NamedTuple):
     entry: Entry
     digest: int | None
     slot: Slot | None
-
-
-_status_decoder = msgspec.json.Decoder(tuple[Literal[2], Status] | Status)
 
 
 class StateStore:
@@ -95,35 +90,42 @@ class StateStore:
             self._open()
 
     def _open(self) -> None:
-        with self._explained(OSError, msgspec.DecodeError):
+        with self._explained(OSError, msgspec.DecodeError, UnicodeDecodeError):
             self._db = sqlite3.connect(self._file, check_same_thread=False)
-            self._db.executescript(SCHEMA)
             self._rows, self._blocks = EntryRows(self._db), EntryBlocks(self._db, self._folder)
-            for table in ("entries", "removals", "runs", "status"):  # the blocks have checksums
-                if self._db.execute(f"PRAGMA quick_check({table})").fetchall() != [("ok",)]:
-                    raise sqlite3.DatabaseError(f"the table {table} is damaged")
-            self._blocks.check_removals()
-            row = self._db.execute("SELECT status FROM status").fetchone()
-            found = Status(fingerprint=Fingerprint()) if row is None else _status_decoder.decode(row[0])
-            self.status = found if isinstance(found, Status) else found[1]
+            layout, self.status = self._verify()
             check_format(self.status.position, self._file)
             with self.transaction():  # it also deletes the files that a crash has left
                 if not self._blocks.locator.load():
                     self._blocks.locate_all()
-                if self.status.fingerprint is None:
+                if layout < LAYOUT:
                     self._upgrade()
             if self._db.execute("PRAGMA auto_vacuum").fetchone() == (0,):
                 with suppress(sqlite3.OperationalError):  # without room for a copy, the file only fails to shrink
                     self._db.execute("VACUUM")
 
+    def _verify(self) -> tuple[int, Status]:
+        """Create the missing tables, and check everything but the blocks. Return the layout and the status."""
+        self._db.executescript(SCHEMA)
+        for table in ("entries", "removals", "runs", "status"):  # quick_check would miss an index that hides a row
+            if self._db.execute(f"PRAGMA integrity_check({table})").fetchall() != [("ok",)]:
+                raise sqlite3.DatabaseError(f"the table {table} is damaged")
+        self._blocks.check_removals()
+        if (found := read_status(self._db)) is None and self._rows.last_number():
+            raise sqlite3.DatabaseError("the status is missing")
+        layout, status = found or (0, Status(fingerprint=Fingerprint()))
+        if layout == LAYOUT:
+            self._rows.verify()
+        return layout, status
+
     def _upgrade(self) -> None:
-        """Give the entries of an earlier release unknown digests, so that the next comparison reads and packs them."""
-        if "digest" not in [name for _, name, *_ in self._db.execute("PRAGMA table_info(entries)")]:
-            if not self._db.in_transaction:  # sqlite3 would commit the new column at once
-                self._db.execute("BEGIN")
-            self._db.execute("ALTER TABLE entries ADD COLUMN digest INTEGER DEFAULT 0")
-        self.recount()
-        self.mark_checked()
+        """Give the rows checksums. Those without digests get unknown ones, so that the next comparison packs them."""
+        if not self._db.in_transaction:  # sqlite3 would commit a new column at once
+            self._db.execute("BEGIN")
+        self._rows.upgrade()
+        if self.status.fingerprint is None:
+            self.recount()
+            self.mark_checked()
 
     def close(self) -> None:
         """Close the database."""
@@ -148,7 +150,7 @@ class StateStore:
                     self.mark_checked()
                 with self._explained(OSError):
                     self._blocks.locator.prepare_commit()
-                self._db.execute("REPLACE INTO status VALUES (0, ?)", [msgspec.json.encode((LAYOUT, self.status))])
+                write_status(self._db, self.status)
         except BaseException:
             self.status = before
             self._blocks.roll_back()
@@ -162,7 +164,7 @@ class StateStore:
             yield
         except explained as error:
             problem = f"cannot use {self._file} ({error})"
-            if type(error) is sqlite3.DatabaseError or isinstance(error, DamagedBlock | msgspec.DecodeError):
+            if _is_damage(error):
                 for suffix in () if self._folder is None else ("", "-journal"):
                     Path(self._file + suffix).unlink(missing_ok=True)
                 raise _Damaged(f"{problem}: the file was deleted; restart the job, which restores it") from error
@@ -351,8 +353,18 @@ class StateStore:
 
     def deleted_before(self, time: float) -> list[bytes]:
         """Return a chunk of the ids whose entries can expire and were stored before ``time``."""
-        return self._rows.deleted_before(time)
+        with self._explained():
+            return self._rows.deleted_before(time)
 
 
 class _Damaged(TocsinError):
     """The database is damaged, and its file was deleted."""
+
+
+def _is_damage(error: Exception) -> bool:
+    """Return whether an error comes from the content of the file, and not from the disk or a lock."""
+    if type(error) is sqlite3.OperationalError:
+        # A damaged name is a generic error. Bytes that have turned into invalid text give one without a code.
+        return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) == sqlite3.SQLITE_ERROR
+    undecodable = DamagedBlock | msgspec.DecodeError | UnicodeDecodeError
+    return type(error) is sqlite3.DatabaseError or isinstance(error, undecodable)
