@@ -34,6 +34,7 @@ from tocsin.index.segments.stored_subscriptions import (
     read_rows,
     to_arrays,
 )
+from tocsin.index.segments.verified_rows import row_checksums
 from tocsin.index.segments.word_usage import NO_STEMMER, uses_words
 from tocsin.index.storage import files
 from tocsin.index.storage.array_file import VERIFY_ALL, ArrayFile, open_arrays, pack_arrays, write_arrays
@@ -311,6 +312,7 @@ def _write(
     notes, arrays = build_content(engine, rows, subscriptions, statistics, shard, options)
     notes |= metadata_note(rows.bodies, rows.policies) if rows.may_use_metadata else {}
     notes[DIGEST] = str(total_digest(rows))
+    arrays |= row_checksums(arrays)
     return _describe(name, *write_arrays(layout.segment(name), KIND, notes, arrays), notes, rows)
 
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import struct
 import zlib
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -103,8 +103,8 @@ class ArrayFile:
     contents: TableOfContents
     raw: npt.NDArray[np.uint8] = field(repr=False)
 
-    def verify(self) -> None:
-        """Read every array and verify its checksum.
+    def verify(self, names: Container[str] | None = None) -> None:
+        """Read the arrays with these names, by default all, and verify their checksums.
 
         Raises
         ------
@@ -112,6 +112,8 @@ class ArrayFile:
             A checksum does not match.
         """
         for entry in self.contents.arrays:
+            if names is not None and entry.name not in names:
+                continue
             stop = entry.offset + _padded(self.arrays[entry.name].nbytes)
             found = zlib.crc32(self.raw[entry.offset : stop].data)
             if found != entry.crc32:

@@ -26,7 +26,7 @@ class PolicyVersions:
     def __init__(self, context: StageContext, index: str | IndexDirectory, indexer: IndexWriter) -> None:
         self._context, self._indexer = context, indexer
         self._layout = IndexDirectory.of(index)
-        self._segments = SegmentCache(self._layout)
+        self._segments = SegmentCache(self._layout, whole=True)  # their policies are written to the log
         self._version_at_start = context.progress.version
         self._has_warned = False
         self.version = -1

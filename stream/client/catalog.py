@@ -13,13 +13,14 @@ import msgspec
 from confluent_kafka import Message
 
 from tocsin.index.api.listing import Selection
+from tocsin.index.storage.files import DamagedFile
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Subscription
 from tocsin.stream.client.connection import Connection
 from tocsin.stream.client.index_lookup import IndexLookup, IndexVersion
 from tocsin.stream.client.reader import explained_errors, read_topic
 from tocsin.stream.client.sharing import SharedCall
-from tocsin.stream.client.state_copy import StateCopy
+from tocsin.stream.client.state_copy import DamagedCopy, StateCopy
 from tocsin.stream.common import deadline
 from tocsin.stream.common.offsets import covers
 from tocsin.stream.config.query_names import state_topic_of
@@ -42,8 +43,8 @@ _SEARCH = "the search of the subscriptions"
 class Catalog:
     """Answers as of the job's committed offsets or later, so that an acknowledged wait is visible. Thread-safe.
 
-    It reads the job's index if that is on a local disk and covers those offsets. Otherwise it reads a copy of the state
-    topic, to which each query first adds what is new.
+    It reads the job's index if that is on a local disk and covers those offsets. Otherwise, or if that is damaged, it
+    reads a copy of the state topic, to which each query first adds what is new.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -87,7 +88,13 @@ class Catalog:
         version = self._current_index()
         self._has_used_index = version is not None
         if version is not None:
-            return version.select(selection)
+            try:
+                return version.select(selection)
+            except DamagedFile as error:
+                self._connection.warn(
+                    f"{error.file} is damaged, so the answer comes from {self._topic}; restart the job, which "
+                    f"rebuilds the index, because it can match wrongly until then"
+                )
         self._refresh()
         found = (self._entries.read(key.decode(), entry) for key, entry in self._candidates(selection))
         return list(islice(filter(selection.includes, found), selection.limit))
@@ -132,6 +139,10 @@ class Catalog:
             except sqlite3.Error as error:
                 self._copy.close()  # every use fails until the next query replaces it
                 self._copy.topic = ""
+                if isinstance(error, DamagedCopy):
+                    raise TocsinError(
+                        f"the copy of {self._topic} in the temporary folder was damaged; try again, and check that disk"
+                    ) from error
                 raise TocsinError(
                     f"cannot keep a copy of {self._topic} in the temporary folder ({error}); make room there or set "
                     f"SQLITE_TMPDIR, or set job.index_dir to the job's index"

@@ -1,4 +1,4 @@
-"""Looks subscriptions up in the job's index, if that is on a local disk. It maps the files, and copies nothing."""
+"""Looks subscriptions up in the job's index, if that is on a local disk. It verifies only the pages that it uses."""
 
 from __future__ import annotations
 
@@ -19,8 +19,10 @@ from tocsin.index.segments.deletions import Ordinals, read_deletions
 from tocsin.index.segments.manifest import Manifest, SegmentEntry, latest
 from tocsin.index.segments.segment_cache import SegmentCache
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
+from tocsin.index.segments.verified_rows import VerifiedRows
 from tocsin.index.storage.directory import SCHEME, IndexDirectory
 from tocsin.index.storage.files import DamagedFile
+from tocsin.index.storage.pages import PagedFile
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Subscription
 from tocsin.stream.common import deadline
@@ -30,6 +32,7 @@ from tocsin.stream.state.index_label import read_label
 
 class _OpenSegment(NamedTuple):
     rows: StoredSubscriptions
+    pages: PagedFile
     deleted: Ordinals
 
 
@@ -40,14 +43,14 @@ class IndexVersion(NamedTuple):
     segments: dict[SegmentEntry, _OpenSegment]
 
     def select(self, selection: Selection) -> list[Subscription]:
-        """Return the selected subscriptions by ascending id."""
+        """Return the selected subscriptions by ascending id, or raise `DamagedFile`."""
         try:
             labels = [re.compile(re.escape(msgspec.json.encode(dict([one]))[1:-1])) for one in selection.labels.items()]
         except UnicodeEncodeError:  # no subscription has a label with a lone surrogate
             return []
-        segments = list(self.segments.values())
-        places = heapq.merge(*(_candidates(number, one, selection, labels) for number, one in enumerate(segments)))
-        found = (segments[number].rows.subscription(ordinal) for _, number, ordinal in places)
+        segments = [(VerifiedRows(one.rows, one.pages), one.deleted) for one in self.segments.values()]
+        places = heapq.merge(*(_candidates(number, *one, selection, labels) for number, one in enumerate(segments)))
+        found = (segments[number][0].subscription(ordinal) for _, number, ordinal in places)
         return list(islice(filter(selection.includes, found), selection.limit))
 
 
@@ -84,7 +87,7 @@ class IndexLookup:
     def _move_to(self, layout: IndexDirectory, manifest: Manifest) -> IndexVersion:
         cache, before = self._open or (SegmentCache(layout), IndexVersion(manifest, {}))
         segments = {
-            entry: before.segments.get(entry) or _OpenSegment(cache.get(entry).rows, read_deletions(layout, entry))
+            entry: before.segments.get(entry) or _open_segment(layout, cache, entry)
             for entry in manifest.segments
             if entry.alive
         }
@@ -93,26 +96,28 @@ class IndexLookup:
         return version
 
 
+def _open_segment(layout: IndexDirectory, cache: SegmentCache, entry: SegmentEntry) -> _OpenSegment:
+    segment, deleted = cache.get(entry), read_deletions(layout, entry).copy()  # a mapped file can be damaged later
+    return _OpenSegment(segment.rows, PagedFile(segment.file), deleted)
+
+
 def _candidates(
-    number: int, segment: _OpenSegment, selection: Selection, labels: list[re.Pattern[bytes]]
+    number: int, rows: VerifiedRows, deleted: Ordinals, selection: Selection, labels: list[re.Pattern[bytes]]
 ) -> Iterator[tuple[bytes, int, int]]:
     """Yield the id, ``number`` and the ordinal of each live row in the range of ids that may have the labels."""
-    rows, deleted = segment
-    ordinal, stop = bisect_left(rows.ids, selection.start), bisect_left(rows.ids, selection.stop)
+    ordinal, stop = rows.seek_id(selection.start), rows.seek_id(selection.stop)
     while (ordinal := _seek_labels(rows, labels, ordinal, stop)) < stop:
         place = bisect_left(deleted, ordinal)
         if place == len(deleted) or deleted[place] != ordinal:
-            yield rows.ids[ordinal], number, ordinal
+            yield rows.id_at(ordinal), number, ordinal
         ordinal += 1
 
 
-def _seek_labels(rows: StoredSubscriptions, labels: list[re.Pattern[bytes]], start: int, stop: int) -> int:
+def _seek_labels(rows: VerifiedRows, labels: list[re.Pattern[bytes]], start: int, stop: int) -> int:
     """Return the first ordinal from ``start`` whose labels contain all the texts, or ``stop`` or more if none does."""
-    text, offsets, before = rows.labels.data.data, rows.labels.offsets, -1
+    before = -1
     while before != start < stop:  # each label in turn skips ahead, until all agree
         before = start
         for label in labels:
-            if (found := label.search(text, int(offsets[start]), int(offsets[stop]))) is None:
-                return stop
-            start = bisect_left(offsets, found.start() + 1, start, stop) - 1
+            start = rows.seek_label(label, start, stop)
     return start

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+import zlib
 from collections.abc import Sequence
 
 from confluent_kafka import Message
@@ -15,9 +16,13 @@ from tocsin.stream.state.summary import Position, split_records
 SCHEMA = """
     PRAGMA journal_mode = OFF;
     PRAGMA cache_size = -65536;
-    CREATE TABLE entries (id BLOB PRIMARY KEY, entry BLOB NOT NULL) WITHOUT ROWID;
+    CREATE TABLE entries (id BLOB PRIMARY KEY, entry BLOB NOT NULL, checksum INTEGER) WITHOUT ROWID;
 """
 """SQLite creates the file once the cache is full, and unlinks it at once, so no crash leaves it behind."""
+
+
+class DamagedCopy(sqlite3.DatabaseError):
+    """A row does not have its checksum."""
 
 
 class StateCopy:
@@ -50,7 +55,8 @@ class StateCopy:
             self._labels.remove({id_: old for id_ in (*live, *deleted) if (old := self.get(id_)) is not None})
             self._labels.add(live)
         self._db.executemany("DELETE FROM entries WHERE id = ?", ([id_] for id_ in deleted))
-        self._db.executemany("REPLACE INTO entries VALUES (?, ?)", ((id_, values[id_]) for id_ in live))
+        rows = ((id_, values[id_], _checksum(id_, values[id_])) for id_ in live)
+        self._db.executemany("REPLACE INTO entries VALUES (?, ?, ?)", rows)
         self.position, self.restored = position or self.position, (records[-1].offset() or 0) + 1
 
     def get(self, id_: bytes) -> Entry | None:
@@ -59,8 +65,8 @@ class StateCopy:
 
     def between(self, start: bytes, stop: bytes = b"\xff", most: int = IDS_AT_ONCE) -> dict[bytes, Entry]:
         """Return the first entries from ``start`` and below ``stop``, by ascending id."""
-        query = "SELECT id, entry FROM entries WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
-        return {id_: decode_entry(entry) for id_, entry in self._db.execute(query, (start, stop, most))}
+        query = "SELECT id, entry, checksum FROM entries WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
+        return {row[0]: _decode_row(*row) for row in self._db.execute(query, (start, stop, most))}
 
     def label_index(self) -> LabelIndex | None:
         """Return the index if it is complete. Otherwise add some entries: after a timeout, the next call continues."""
@@ -70,3 +76,13 @@ class StateCopy:
         index.add(entries := self.between(index.filled_to + b"\0"))
         index.filled_to = max(entries, default=None)
         return None
+
+
+def _checksum(id_: bytes, entry: bytes) -> int:
+    return zlib.crc32(entry, zlib.crc32(id_))
+
+
+def _decode_row(id_: object, entry: object, checksum: object) -> Entry:
+    if not (isinstance(id_, bytes) and isinstance(entry, bytes) and checksum == _checksum(id_, entry)):
+        raise DamagedCopy
+    return decode_entry(entry)

@@ -73,6 +73,12 @@ class IndexContents:
             count, digest = count + live.entry.alive, digest ^ live.digest
         return Fingerprint(count, digest)
 
+    def verify(self, advance: Callable[[], None]) -> None:
+        """Read all segments, and raise ``DamagedFile`` if one is damaged. ``advance`` is called after each."""
+        for live in self._segments.values():
+            live.segment.file.verify()
+            advance()
+
     def digests(self, ids: Sequence[bytes]) -> dict[bytes, int]:
         """Return the digests of those ids that are live."""
         found: dict[bytes, int] = {}

@@ -223,6 +223,8 @@ class Reconciler:
         unknown = set(self._comparison.unknown_ids(self._note_progress)) - self._unrecorded.keys()
         writes = self._source.find_writes(unknown, self.manifest.absorbed, self._advance) if unknown else {}
         lost = sorted(id_ for id_, entry in writes.items() if entry.seeded)
+        if lost and self._changelog is not None:  # damage that reached the state topic would survive a rebuild
+            self._index.verify(self._note_progress)
         for start in range(0, len(lost), IDS_AT_ONCE):
             self._seed(lost[start : start + IDS_AT_ONCE], writes)
         if lost:

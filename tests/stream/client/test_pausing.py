@@ -1,11 +1,14 @@
 """Pausing and resuming change one field, and never undo another change."""
 
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
+import numpy as np
 import pytest
 from msgspec.structs import replace
 
 import tocsin
+from tocsin.index.segments import segment
 from tocsin.stream.client.transaction import Transactions
 
 
@@ -26,6 +29,36 @@ def test_a_pause_keeps_the_other_fields_and_waits_for_an_unread_update(job, clie
         client.resume("s", timeout=0)
     while_indexing(client.resume, "s", wait=True, timeout=150)
     assert client.get("s") == tocsin.Subscription("s", "a = 2")
+
+
+@pytest.mark.parametrize("is_open", [False, True], ids=["before the first lookup", "after it"])
+def test_damage_in_the_index_is_neither_shown_nor_written(job, client, monkeypatch, is_open):
+    monkeypatch.setattr(segment, "VERIFY_LIMIT", 0)  # as for a large file
+    wanted = tocsin.Subscription("t", "a = 2", labels={"tenant": "tenant.b"})
+    client.subscribe("t", "a = 2", labels=wanted.labels)
+    job.catch_up()
+    assert not is_open or client.get("t") == wanted
+    (file,) = [file for file in Path(job.index).rglob("*.seg") if b"tenant.b" in file.read_bytes()]
+    np.memmap(file, np.uint8, "r+")[file.read_bytes().index(b"tenant.b") + 7] ^= 1
+    with pytest.warns(UserWarning, match="is damaged.*restart the job"):
+        assert client.get("t") == wanted
+    with pytest.warns(UserWarning, match="is damaged"):
+        client.pause("t")
+    job.rebuild()
+    job.catch_up()
+    assert client.get("t") == replace(wanted, paused=True)
+
+
+def test_damage_in_the_copy_of_the_state_is_not_written(job, tmp_path):
+    elsewhere = replace(job.settings, job=replace(job.settings.job, index_dir=str(tmp_path / "elsewhere")))
+    with tocsin.Client(settings=elsewhere) as client:
+        before = client.get("s")
+        copy = client._gateway._catalog._copy._db
+        ((entry,),) = copy.execute("SELECT entry FROM entries")
+        copy.execute("UPDATE entries SET entry = ?", [entry.replace(b"ops", b"opr")])
+        with pytest.raises(tocsin.TocsinError, match="was damaged; try again"):
+            client.pause("s")
+        assert client.get("s") == before
 
 
 def test_a_removal_that_arrives_during_a_pause_is_not_undone(job, client, monkeypatch):

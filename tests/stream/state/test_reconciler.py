@@ -3,6 +3,7 @@
 import json
 
 import msgspec
+import numpy as np
 import pytest
 
 from tests.index.segments.test_word_rules import without_pystemmer
@@ -12,7 +13,9 @@ from tests.support.stream.local_state import downgrade
 from tests.support.waiting import wait_for
 from tocsin.index.engines import engine_named
 from tocsin.index.indexing.writer import IndexWriter, write_segment
-from tocsin.index.segments.manifest import latest_version
+from tocsin.index.segments import segment
+from tocsin.index.segments.manifest import latest, latest_version
+from tocsin.index.storage.files import DamagedFile
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.driver import auditor
@@ -222,6 +225,22 @@ def test_a_partial_state_removes_nothing_and_is_seeded_from_the_index(pair):
     standby.rebuild()
     assert standby.filters() == FILTERS
     assert {record.key(): record.value() for record in active.records(active.state_topic, 0)}[b"b"] is not None
+
+
+def test_a_partial_state_is_not_seeded_from_a_damaged_index(pair, monkeypatch):
+    monkeypatch.setattr(segment, "VERIFY_LIMIT", 0)  # as for a large file
+    active, _ = pair
+    (entry,) = latest(active.index).segments
+    file = segment.Segment.open(active.index, entry.segment.name).file
+    bodies = next(array.offset for array in file.contents.arrays if array.name == "bodies/data")
+    store = active.prepared.state._store
+    with store.transaction():
+        store.delete([b"b"])
+    np.memmap(file.path, np.uint8, "r+")[bodies + file.arrays["bodies/data"].nbytes] ^= 1  # in the padding
+    before = active.ends.of_all_records(active.state_topic)
+    with pytest.raises(DamagedFile):
+        active.prepared.state.verify()
+    assert active.ends.of_all_records(active.state_topic) == before
 
 
 def test_a_rejected_update_does_not_make_a_partial_state_remove_the_subscription(pair):
