@@ -153,7 +153,7 @@ _add(
     INSPECT_PANEL,
     "tocsin dead-letters --last 20",
     "tocsin dead-letters --follow | jq -r .message",
-    "tocsin dead-letters --reason subscription.wrong_partition --replay",
+    "tocsin dead-letters --destination tenant.acme --new --replay",
     name="dead-letters",
 )
 _add(

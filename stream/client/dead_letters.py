@@ -12,7 +12,7 @@ from confluent_kafka import Message
 
 from tocsin.stream.client.reader import headers_of
 from tocsin.stream.client.results import DeadLetter
-from tocsin.stream.kafka.dead_letter_record import DESTINATION, ORIGINAL_PREFIX, TRUNCATED, Origin
+from tocsin.stream.kafka.dead_letter_record import DESTINATION, MARK_HEADER, ORIGINAL_PREFIX, TRUNCATED, Origin
 from tocsin.stream.kafka.output_topics import GENERATED_KEY
 
 
@@ -55,7 +55,7 @@ class Selection:
     positions
         The partitions and offsets of the rejected records.
     foreign
-        The number of records seen so far that are not dead letters.
+        The number of records seen so far that are neither dead letters nor marks of a replay.
     destination
         The topic that did not take the record.
     """
@@ -71,7 +71,7 @@ class Selection:
         """Yield the chosen dead letters."""
         for record in records:
             if (letter := decode_dead_letter(record)) is None:
-                self.foreign += 1
+                self.foreign += MARK_HEADER not in dict(headers_of(record))
             elif self.accepts(letter):
                 yield letter
 

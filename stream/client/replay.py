@@ -8,12 +8,14 @@ from contextlib import suppress
 
 from confluent_kafka import Message
 
+from tocsin.schemas.errors import ValidationError
 from tocsin.stream.client.connection import Connection
 from tocsin.stream.client.reader import entry_of, headers_of, read_topic
 from tocsin.stream.client.redelivery import redeliver
-from tocsin.stream.client.results import DeadLetter, Receipt, Replay
+from tocsin.stream.client.results import GONE, REPEATED, SUPERSEDED, DeadLetter, Receipt, Replay
 from tocsin.stream.client.sender import Sender
 from tocsin.stream.client.transaction import Transactions, Write, keys_of_others
+from tocsin.stream.client.truncated_letters import Unrestorable, whole_letter
 from tocsin.stream.common.offsets import Offsets
 from tocsin.stream.formats.entries import ATOMIC_HEADER, Entry, merge
 from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
@@ -21,7 +23,8 @@ from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 REPLAY_HEADER = "tocsin-replay-of"
 """Holds the first position of a replayed event. Without a dot after "tocsin", it survives another rejection."""
 
-SUPERSEDED = "the id has a newer record"
+EVENTS_AT_ONCE = 1_000
+"""An interrupted replay may have sent this many events that its result lacks."""
 
 
 class _Conflict(Exception):
@@ -30,7 +33,13 @@ class _Conflict(Exception):
 
 def replay(connection: Connection, letters: Iterable[DeadLetter]) -> Replay:
     """Send the subscriptions and then the events, so that the events are matched against these subscriptions."""
-    topics, result = connection.settings.topics, Replay([], [])
+    replay_into(result := Replay([], []), connection, letters)
+    return result
+
+
+def replay_into(result: Replay, connection: Connection, letters: Iterable[DeadLetter]) -> None:
+    """Like `replay`. After an error, ``result`` has the letters that are known to have been sent."""
+    topics = connection.settings.topics
     by_topic: dict[str, list[DeadLetter]] = defaultdict(list)
     seen: set[tuple[str, bytes]] = set()
     undelivered: list[DeadLetter] = []
@@ -41,31 +50,43 @@ def replay(connection: Connection, letters: Iterable[DeadLetter]) -> Replay:
         identity = letter.topic, _first_position(letter)
         if letter.topic != topics.subscriptions and letter.topic not in topics.event_topics:
             result.skipped.append((letter, "it is not from one of the job's input topics"))
-        elif letter.truncated and letter.topic != topics.subscriptions:
-            result.skipped.append((letter, "it is truncated"))
         elif letter.reason == "subscription.wrong_partition" and connection.settings.subscriptions.partitioner != "any":
             # In the right partition, the copy would supersede every record of the id, however recent.
             result.skipped.append((letter, "it is in the wrong partition; subscribe it again if it is still wanted"))
         elif identity in seen:
-            result.skipped.append((letter, "it repeats an earlier dead letter"))
+            result.skipped.append((letter, REPEATED))
         else:
             seen.add(identity)
             by_topic[letter.topic].append(letter)
     if subscriptions := by_topic.pop(topics.subscriptions, None):
         _replay_subscriptions(connection, subscriptions, result)
     for topic, events in by_topic.items():
-        with Sender(connection.settings, topic, connection) as sender:
-            for letter in events:
-                headers = [header for header in letter.headers if header[0] != REPLAY_HEADER]
-                headers.append((REPLAY_HEADER, _first_position(letter)))
-                if ORIGINAL_TIME_HEADER not in dict(headers):
-                    millis = letter.timestamp if letter.event_timestamp is None else letter.event_timestamp
-                    headers.append((ORIGINAL_TIME_HEADER, b"%d" % millis))
-                sender.send(letter.key, letter.value, partition=letter.partition, headers=headers)
-        result.sent.extend(events)
+        _replay_events(connection, topic, events, result)
     if undelivered:
         redeliver(connection, undelivered, result)
-    return result
+
+
+def _replay_events(connection: Connection, topic: str, letters: Sequence[DeadLetter], result: Replay) -> None:
+    for start in range(0, len(letters), EVENTS_AT_ONCE):
+        sent = []
+        with Sender(connection.settings, topic, connection) as sender:
+            for letter in letters[start : start + EVENTS_AT_ONCE]:
+                try:
+                    whole = whole_letter(connection, letter)
+                    sender.send(whole.key, whole.value, partition=whole.partition, headers=_replay_headers(whole))
+                    sent.append(letter)
+                except (Unrestorable, ValidationError) as error:  # the new headers can make a record too large
+                    result.skipped.append((letter, str(error)))
+        result.sent.extend(sent)
+
+
+def _replay_headers(letter: DeadLetter) -> list[tuple[str, bytes | None]]:
+    headers = [header for header in letter.headers if header[0] != REPLAY_HEADER]
+    headers.append((REPLAY_HEADER, _first_position(letter)))
+    if ORIGINAL_TIME_HEADER not in dict(headers):
+        millis = letter.timestamp if letter.event_timestamp is None else letter.event_timestamp
+        headers.append((ORIGINAL_TIME_HEADER, b"%d" % millis))
+    return headers
 
 
 def _first_position(letter: DeadLetter) -> bytes:
@@ -101,7 +122,7 @@ def _replay_subscriptions(connection: Connection, letters: Sequence[DeadLetter],
         if origins.get(letter.origin) in writes:
             result.sent.append(letter)
         else:
-            result.skipped.append((letter, SUPERSEDED if letter.key in latest else "it is no longer in the topic"))
+            result.skipped.append((letter, SUPERSEDED if letter.key in latest else GONE))
 
 
 def _latest_records(

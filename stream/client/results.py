@@ -7,6 +7,11 @@ import msgspec
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.json_result import JsonResult
 
+SUPERSEDED = "the id has a newer record"
+GONE = "it is no longer in the topic"
+REPEATED = "it repeats an earlier dead letter"
+"""The reasons for which a replay skips a dead letter that nobody needs any more."""
+
 
 class WaitTimeout(TocsinError, TimeoutError):
     """The job did not index a change in time. The change is in Kafka, and the job will still process it."""
@@ -56,7 +61,7 @@ class DeadLetter(msgspec.Struct, JsonResult, frozen=True):
     key, value, headers
         Those of the rejected record.
     truncated
-        Whether the key or the value was cut to fit the dead-letter topic.
+        Whether the key, the value or the headers were cut to fit the dead-letter topic.
     event_timestamp
         The timestamp of a rejected event, if it had one and the job recorded it, which release 0.2.0 did not.
     destination
@@ -87,6 +92,11 @@ class Replay(msgspec.Struct, JsonResult, frozen=True):
 
     sent: list[DeadLetter]
     skipped: list[tuple[DeadLetter, str]]
+
+    @property
+    def failed(self) -> list[tuple[DeadLetter, str]]:
+        """The skipped letters that are still undelivered: all but repetitions and outdated subscriptions."""
+        return [(letter, why) for letter, why in self.skipped if why not in (SUPERSEDED, GONE, REPEATED)]
 
 
 class Replacement(msgspec.Struct, JsonResult, frozen=True, omit_defaults=True):

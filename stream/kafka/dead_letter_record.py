@@ -24,6 +24,9 @@ TRUNCATED: Final = "tocsin.truncated"
 DESTINATION: Final = "tocsin.destination"
 """The header that names the topic which did not take the record."""
 
+MARK_HEADER: Final = "tocsin.replayed"
+"""The header of a record in the dead-letter topic that is no dead letter, but lists some that were replayed."""
+
 ORIGINAL_PREFIX: Final = "tocsin.header."
 """Precedes the name of such a record's own header if that starts with ``tocsin.``, so that a replay can restore it."""
 
@@ -54,8 +57,8 @@ def dead_letter_record(
     """Return a dead letter's key, value and headers, together at most ``limit`` bytes.
 
     An oversized record is truncated, the value before the key. The header ``tocsin.truncated`` then gives the kept and
-    original sizes: ``key 3 of 3, value 990000 of 1048576 bytes``. A record that its ``destination`` did not take also
-    counts as truncated if its headers do not fit, because it is replayed as it is.
+    original sizes: ``key 3 of 3, value 990000 of 1048576 bytes``. A record also counts as truncated if its headers
+    do not fit, so that a replay reads them from the original.
     """
     headers: Headers = [(name, value[: min(MESSAGE_BYTES, limit // 4)]) for name, value in letter.headers()]
     # The original headers can hold the schema id or a CloudEvent's attributes, without which the value is useless.
@@ -67,10 +70,10 @@ def dead_letter_record(
         original = [(ORIGINAL_PREFIX * name.startswith("tocsin.") + name, one) for name, one in letter.original_headers]
         if sum(whole) + header_bytes(headers + original) <= limit:
             return key, value, headers + original
-    if header_bytes(original) <= limit // 4:
+    if keeps_headers := header_bytes(original) <= limit // 4:
         headers += original
     room = limit - header_bytes(headers)
-    if sum(whole) <= room and not destination:
+    if sum(whole) <= room and keeps_headers:
         return key, value, headers
     room = max(0, room - len(TRUNCATED) - HEADER_BYTES - 64)
     key = None if key is None else key[: max(room // 4, room - whole[1])]

@@ -27,8 +27,7 @@ from tocsin.stream.client.memory.outputs import Outputs
 from tocsin.stream.client.notification_filter import NotificationFilter
 from tocsin.stream.client.pausing import not_found_error
 from tocsin.stream.client.replacement import NewSet
-from tocsin.stream.client.replay import SUPERSEDED
-from tocsin.stream.client.results import DeadLetter, Receipt, Replacement, Replay
+from tocsin.stream.client.results import SUPERSEDED, DeadLetter, Receipt, Replacement, Replay
 from tocsin.stream.client.streams import Stream, StreamOptions
 from tocsin.stream.common.wording import note_previous_version
 from tocsin.stream.config.settings import Settings

@@ -52,6 +52,7 @@ def dead_letters(
     destination: Annotated[
         str | None, typer.Option(metavar="NAME", help="Only records that this output topic did not take.")
     ] = None,
+    new: Annotated[bool, typer.Option("--new", help="Only records that no earlier '--replay --new' has sent.")] = False,
 ) -> None:
     """Show the records that the job rejected, with the reason and their origin, or send them again.
 
@@ -59,8 +60,9 @@ def dead_letters(
     time, key and value. A key or value that is not UTF-8 appears as key_base64 or value_base64.
 
     --replay sends the records that the same options would show, and prints those that it sent. It skips a subscription
-    whose id has a newer record. An event is sent each time that it is chosen. A record that an output topic did not
-    take has the further field destination, and is sent only there.
+    whose id has a newer record. An event is sent each time that it is chosen, so add --new to send it only once. A
+    record that an output topic did not take has the further field destination, and is sent only there. The exit code
+    is 1 if a record could not be sent.
     """
     if replay and follow:
         raise typer.BadParameter("it cannot be combined with --follow", param_hint="--replay")
@@ -70,6 +72,7 @@ def dead_letters(
     positions = set(map(_position, at or ()))
     settings = load(context, config, overrides)
     from tocsin.stream.client.dead_letters import Selection
+    from tocsin.stream.client.replay_marks import find_unmarked, replay_and_mark
     from tocsin.stream.commands.support.kafka import TopicReader, open_client
 
     def show(letters: Iterable[DeadLetter]) -> None:
@@ -80,16 +83,20 @@ def dead_letters(
     source = settings.topics.dead_letters
     selection = Selection(reason, topic, None if key is None else os.fsencode(key), positions, destination=destination)
     with open_client(settings) as client, TopicReader(settings, source, True, client.connection) as reader:
-        existing = selection.latest(reader.read_to(), last)
+        unmarked = find_unmarked(selection, reader.read_to(), last) if new else {}
+        existing = list(unmarked.values()) if new else selection.latest(reader.read_to(), last)
         if replay and existing:
             _check_one_topic(existing if positions else [])
-            result = client.replay(existing)
+            result = replay_and_mark(client.connection, unmarked) if new else client.replay(existing)
             _report_replay(result)
             show(result.sent)
+            if failed := len(result.failed):
+                raise TocsinError(f"{format_count(failed, 'record')} could not be sent; see the reasons above")
             return
         show(existing)
         if not existing:
-            print_message(f"no {'such ' * bool(reason or topic or key or at or destination)}dead letters on {source}")
+            kind = "new " if new else "such " * bool(reason or topic or key or at or destination)
+            print_message(f"no {kind}dead letters on {source}")
         while follow:
             show(selection.select(reader.read(WAIT_SECONDS)))
             check_reader()

@@ -3,7 +3,8 @@
 import msgspec
 
 import tocsin
-from tocsin.stream.client.replay import REPLAY_HEADER, SUPERSEDED
+from tocsin.stream.client.replay import REPLAY_HEADER
+from tocsin.stream.client.results import SUPERSEDED
 from tocsin.stream.client.transaction import Transactions
 from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 

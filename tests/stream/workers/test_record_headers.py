@@ -108,7 +108,10 @@ def test_a_dead_letter_keeps_the_original_headers_if_they_fit(task):
     (letter,) = letters(run(task, batch_of((None, b"{", [*original, ("tocsin.reason", b"earlier")]))))
     assert dead_letter_record(letter, 10_000)[2] == [*letter.headers(), *original]
     large = msgspec.structs.replace(letter, original_headers=(("h", b"x" * 10_000),))
-    assert dead_letter_record(large, 10_000)[2] == letter.headers()
+    assert dead_letter_record(large, 10_000)[2] == [
+        *letter.headers(),
+        ("tocsin.truncated", b"key 0 of 0, value 1 of 1 bytes"),
+    ]
 
 
 def test_headers_are_not_extracted_unless_a_subscription_names_them(tmp_path, monkeypatch):
