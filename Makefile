@@ -44,8 +44,10 @@ unexport PYTHONDONTWRITEBYTECODE
 # After an edit, a job would compile the kernels itself and use up the time that a test gives it to start.
 COMPILE = $(BIN)/tocsin compile
 
+# Three processes keep two cores busy, because tests of a job or a broker often wait.
+WORKERS ?= 3
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
-PYTEST = $(BIN)/pytest -n 2 --no-loadscope-reorder -rfEs
+PYTEST = $(BIN)/pytest -n $(WORKERS) --no-loadscope-reorder -rfEs
 
 .PHONY: help cluster-test demo console setup wheel test test-long test-all test-fast upgrade-test container-test spark-versions examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma golden golden-log docs site lock clean java
 

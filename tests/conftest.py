@@ -36,6 +36,12 @@ SHARED_JOB = tuple(
 )
 """The files that use the job of tests/e2e/conftest.py, in the order in which they run; the last leaves it stopped."""
 
+SERVED = SHARED_JOB[:2]
+"""These mostly wait for the console to poll, so they run beside the others, with an instance of that job to themselves."""
+
+LONGEST = ("tests/index/block/test_compilation.py",)
+"""These start first, so that no process is left to finish them alone."""
+
 OPTIONAL_KERNELS = (
     "tests/benchmarks/test_matching.py",
     "tests/benchmarks/test_papers.py",
@@ -185,15 +191,15 @@ def _position(item: pytest.Item) -> int:
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
     """Give the job tests to the first process and the other tests to the rest, one file or group of files at a time.
 
-    Two jobs at once would compete for the cores, whereas one job leaves a core free while it waits. A process that
-    has finished its own tests helps with the remaining ones.
+    Job tests wait much of the time, and the others keep the cores busy meanwhile. A process that has finished its own
+    tests helps with the remaining ones.
     """
     from xdist.scheduler import LoadScopeScheduling
 
     class JobsFirst(LoadScopeScheduling):
         def _split_scope(self, nodeid: str) -> str:
             if nodeid.startswith(SHARED_JOB):
-                return SHARED_JOB[0]
+                return SERVED[0] if nodeid.startswith(SERVED) else SHARED_JOB[-1]
             if nodeid.startswith(OPTIONAL_KERNELS) and not config.getoption("fast"):
                 return OPTIONAL_KERNELS[0]
             return nodeid.partition("::")[0]
@@ -205,7 +211,8 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
         def _next(self, first: bool) -> str:
             jobs: list[str] = [scope for scope in self.workqueue if scope.startswith(JOBS)]
             rest: list[str] = [scope for scope in self.workqueue if not scope.startswith(JOBS)]
-            return [*jobs, *rest][0] if first else [*rest, *reversed(jobs)][0]
+            early: list[str] = [scope for scope in self.workqueue if scope.startswith((*SHARED_JOB, *LONGEST))]
+            return [*jobs, *rest][0] if first else [*early, *rest, *reversed(jobs)][0]
 
     return JobsFirst(config, log)
 

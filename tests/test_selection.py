@@ -3,14 +3,14 @@
 import re
 from pathlib import Path
 
-from tests.conftest import OPTIONAL_KERNELS, SHARED_JOB, SLOW
+from tests.conftest import LONGEST, OPTIONAL_KERNELS, SHARED_JOB, SLOW
 
 ROOT = Path(__file__).parents[1]
 
 
 def test_every_listed_prefix_matches_a_test_file() -> None:
     files = [path.relative_to(ROOT).as_posix() for path in (ROOT / "tests").rglob("test_*.py")]
-    prefixes = [entry.partition("::")[0] for entry in (*SLOW, *SHARED_JOB, *OPTIONAL_KERNELS)]
+    prefixes = [entry.partition("::")[0] for entry in (*SLOW, *SHARED_JOB, *LONGEST, *OPTIONAL_KERNELS)]
     assert [prefix for prefix in prefixes if not any(file.startswith(prefix) for file in files)] == []
 
 

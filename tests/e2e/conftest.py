@@ -1,6 +1,7 @@
 """One job for all test files that need no special settings, because each start of Spark is expensive.
 
-``SHARED_JOB`` in tests/conftest.py lists these files, so that they run in one process and in a fixed order.
+``SHARED_JOB`` in tests/conftest.py lists these files, so that they run in a fixed order. Each test process has its own
+instance.
 """
 
 from __future__ import annotations
