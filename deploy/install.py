@@ -17,6 +17,9 @@ PIP = (sys.executable, "-m", "pip", "--disable-pip-version-check", "--no-input")
 LOG = Path(sys.prefix, "install.log")
 LOG_SECONDS = 15
 
+SECTIONS = ("global.", "install.", ":env:.")
+"""The prefixes of the settings of ``pip install``. A later one takes precedence."""
+
 UV_VARIABLES = {
     "index-url": ["UV_DEFAULT_INDEX"],
     "extra-index-url": ["UV_INDEX"],
@@ -65,19 +68,32 @@ def main(extra: str, constraints: str) -> None:
 
 def read_pip_settings() -> dict[str, str]:
     """Return the settings of ``pip install``, from pip's files and its environment variables."""
-    listing = subprocess.run(
-        [*PIP, "config", "list"], env=os.environ | {"PIP_QUIET": "0"}, capture_output=True, text=True
-    )
-    lines = [line.partition("=") for line in listing.stdout.splitlines()]
-    settings = {}
-    for section in ("global.", "install.", ":env:."):  # pip's order of precedence
-        settings |= {name.removeprefix(section): value for name, _, value in lines if name.startswith(section)}
-    return {name: text for name, value in settings.items() if (text := ast.literal_eval(value))}
+    values: dict[str, str] = {}
+    for name, _, value in (line.partition("=") for line in ask_pip("list").splitlines()):
+        if name.startswith(SECTIONS):
+            # Newer versions of pip list a name once for each file, in the order of the paths instead of precedence.
+            values[name] = ask_pip("get", name).strip() if name in values else ast.literal_eval(value)
+    return {
+        name.removeprefix(section): value
+        for section in SECTIONS
+        for name, value in values.items()
+        if name.startswith(section) and value  # pip ignores an empty value, so that of an earlier section applies
+    }
+
+
+def ask_pip(*arguments: str) -> str:
+    """Return the output of ``pip config``."""
+    environment = os.environ | {"PIP_QUIET": "0", "PIP_VERBOSE": "0"}
+    return subprocess.run([*PIP, "config", *arguments], env=environment, capture_output=True, text=True).stdout
 
 
 def to_uv_environment(settings: Mapping[str, str], environment: Mapping[str, str]) -> dict[str, str]:
     """Return the environment for uv. Its own ``UV_`` variables take precedence over pip's settings."""
-    translated = {"UV_INDEX_STRATEGY": "unsafe-best-match"}  # as in pip, no index has priority
+    translated = {}
+    if "extra-index-url" in settings:
+        translated["UV_INDEX_STRATEGY"] = "unsafe-best-match"  # as in pip, no index has priority
+    if "proxy" in settings:
+        translated |= {"NO_PROXY": "", "no_proxy": ""}  # pip uses this proxy for every host
     for name, value in settings.items():
         text = SEPARATORS[name].join(value.split()) if name in SEPARATORS else value
         translated |= dict.fromkeys(UV_VARIABLES.get(name, ()), text)

@@ -56,6 +56,31 @@ def test_uv_gets_the_settings_of_pip_in_their_order_of_precedence(install, monke
     assert "compression = stored" in Path(calls["uv"]["DIST_EXTRA_CONFIG"]).read_text()
 
 
+def test_an_empty_value_does_not_hide_the_index_of_an_earlier_section(install, monkeypatch):
+    monkeypatch.setenv("PIP_INDEX_URL", "")
+    calls = install("[global]\nindex-url = http://127.0.0.1/a\n[install]\nindex-url =\n")
+    assert calls["uv"]["UV_DEFAULT_INDEX"] == "http://127.0.0.1/a"
+
+
+def test_pip_decides_between_files_that_set_the_same_name(monkeypatch):
+    """The listing is that of pip 26, which is newer than the pip of most test environments."""
+    read = runpy.run_path(str(SCRIPT))["read_pip_settings"]
+    answers = {
+        ("list",): "global.index-url='http://127.0.0.1/user'\nglobal.index-url='http://127.0.0.1/machine'\n",
+        ("get", "global.index-url"): "http://127.0.0.1/user\n",
+    }
+    monkeypatch.setitem(read.__globals__, "ask_pip", lambda *arguments: answers[arguments])
+    assert read() == {"index-url": "http://127.0.0.1/user"}
+
+
+def test_uv_keeps_its_own_rules_unless_a_setting_of_pip_differs(install, monkeypatch):
+    monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+    plain = install("")["uv"]
+    assert (plain["NO_PROXY"], plain.get("UV_INDEX_STRATEGY")) == ("127.0.0.1", None)
+    both = install("[global]\nproxy = http://127.0.0.1:1\nextra-index-url = http://127.0.0.1/a\n")["uv"]
+    assert (both["NO_PROXY"], both["UV_INDEX_STRATEGY"]) == ("", "unsafe-best-match")
+
+
 @pytest.mark.parametrize(
     ("configuration", "failing", "installers"),
     [
