@@ -75,7 +75,7 @@ def build(project: Path, has_kernels: bool) -> Path:
     (project / "setup.cfg").write_text(f"[bdist_wheel]\n{tags if has_kernels else ''}")
     print("tocsin: packing the wheel", file=sys.stderr)
     command = [sys.executable, "-m", "pip", "wheel", "--disable-pip-version-check", "--quiet", "--no-deps", "."]
-    subprocess.run(command, cwd=project, check=True)
+    subprocess.run([*command, "--wheel-dir", "."], cwd=project, check=True)  # pip's settings may name another folder
     (wheel,) = project.glob("*.whl")
     return wheel
 
