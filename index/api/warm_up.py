@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from tocsin.index.api.event_decoder import EventDecoder
-from tocsin.index.api.memory_segments import build_segments, open_segments
+from tocsin.index.api.memory_segments import build_segments, delete_ids, open_segments
 from tocsin.index.api.search import EventSearch, RankingOptions
+from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.decoding.projection import projection_of
 from tocsin.index.engines import engine_named
 from tocsin.index.events.event_block import EventBlock
@@ -21,7 +22,7 @@ _TOP = 10
 
 def plain_steps() -> list[Callable[[], None]]:
     """Return steps that reach the large kernels by different routes, so that two workers compile them side by side."""
-    return [_translate, _match_one, _scan_one]
+    return [_translate, _match_one, _change, _scan_one]
 
 
 def _translate() -> None:
@@ -33,14 +34,20 @@ def _match_one() -> None:
     _search(_build())
 
 
+def _change() -> None:
+    delete_ids(_build().segments[0], ByteRows.of([b"x"]))
+
+
 def _scan_one() -> None:
     """An empty index needs no kernel of the build, which another worker is compiling meanwhile."""
     _search(Snapshot(0, (), {}))
 
 
 def _build() -> Snapshot:
-    engine, plain = engine_named("block"), Subscription("s", And((In("a", ("x",)), Range("b", gt=1))))
-    return Snapshot(1, open_segments(engine, build_segments(engine, [plain], BuildOptions())), {})
+    """The build of a single subscription would skip the kernels that find duplicates."""
+    engine = engine_named("block")
+    plain = [Subscription(value, And((In("a", (value,)), Range("b", gt=1)))) for value in "xy"]
+    return Snapshot(1, open_segments(engine, build_segments(engine, plain, BuildOptions())), {})
 
 
 def _search(snapshot: Snapshot) -> None:

@@ -48,6 +48,12 @@ before = compiled()
 matcher = tocsin.Matcher()
 matcher.add("late", "origin = 'JFK' and dep_delay > 60", priority=1, labels={"desk": "ops"})
 assert matcher.match({"origin": "JFK", "dep_delay": 75}, top=10)
+matcher = tocsin.Matcher()
+for number in range(100):
+    matcher.add(str(number), f"origin = 'JFK' and gate = {number % 9} and dep_delay > {number}")
+assert matcher.match({"origin": "JFK", "gate": 1, "dep_delay": 75}, top=10)
+matcher.remove("1")
+assert matcher.match({"origin": "JFK", "gate": 1, "dep_delay": 75}, top=10)
 print(sorted(compiled() - before))
 """
 
@@ -230,5 +236,5 @@ def test_the_warm_up_reaches_every_kernel_that_python_can_call():
     assert set(run(UNCALLED).split()) == of_other_engines | unused_by_the_product | in_an_overload
 
 
-def test_the_first_stage_has_the_kernels_for_the_example_of_the_readme():
+def test_the_first_stage_has_the_kernels_for_the_example_of_the_readme_and_for_many_such_filters():
     assert run(README) == "[]"
