@@ -10,7 +10,7 @@ import errno
 import sqlite3
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from itertools import compress
 from operator import not_
 from pathlib import Path
@@ -107,6 +107,7 @@ class StateStore:
     def _verify(self) -> tuple[int, Status]:
         """Create the missing tables, and check everything but the blocks. Return the layout and the status."""
         self._db.executescript(SCHEMA)
+        _check_columns(self._db)
         for table in ("entries", "removals", "runs", "status"):  # quick_check would miss an index that hides a row
             if self._db.execute(f"PRAGMA integrity_check({table})").fetchall() != [("ok",)]:
                 raise sqlite3.DatabaseError(f"the table {table} is damaged")
@@ -359,6 +360,17 @@ class StateStore:
 
 class _Damaged(TocsinError):
     """The database is damaged, and its file was deleted."""
+
+
+def _check_columns(db: sqlite3.Connection) -> None:
+    """Compare the tables with new ones, because SQLite accepts any text as a type. An earlier layout lacks columns."""
+    query = "SELECT name, type, pk FROM pragma_table_info(?)"
+    with closing(sqlite3.connect(":memory:")) as new:
+        new.executescript(SCHEMA)
+        for table in new.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall():
+            found = db.execute(query, table).fetchall()
+            if found != new.execute(query, table).fetchall()[: len(found)]:
+                raise sqlite3.DatabaseError(f"the definition of the table {table[0]} is damaged")
 
 
 def _is_damage(error: Exception) -> bool:

@@ -91,3 +91,9 @@ def test_a_row_that_is_damaged_after_the_start_costs_only_a_restart(column, tmp_
         with pytest.raises(TocsinError, match=r"damaged.*restart the job"), store.transaction():
             store.get([b"s1"])
     assert read_all(folder) is None
+
+
+def test_a_damaged_definition_of_a_table_is_noticed(tmp_path):
+    file = copy_of(LAYOUT, tmp_path) / FILE
+    file.write_bytes(file.read_bytes().replace(b"removals (number INTEGER", b"removals (number INTEGES"))
+    assert read_all(file.parent) is None
