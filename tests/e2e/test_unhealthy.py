@@ -88,16 +88,16 @@ def test_frozen_workers_give_way_and_expired_offsets_repeat_nothing(broker, tmp_
         pair.check_alert_state()
 
 
-def test_an_instance_that_reads_slowly_under_a_fetch_quota_stays_active(broker, spark, tmp_path):
-    """4 MB at 40 kB/s, in bursts that are further apart than the limit on a stall."""
+def test_an_instance_that_reads_slowly_under_a_fetch_quota_stays_active(broker, tmp_path):
+    """40 MB at 400 kB/s, which takes many times the limit on a stall."""
     name, noise = "slow-reader", random.Random(1).randbytes
-    settings = {"metrics.stall_seconds": 10, "kafka.java.client.id": name, "kafka.java.default.api.timeout.ms": 60_000}
+    settings = {"metrics.stall_seconds": 10, "kafka.java.client.id": name}
     with ExitStack() as cleanup:
-        pair = Pair(broker.bootstrap_servers, tmp_path, cleanup, spark, **settings)
+        pair = Pair(broker.bootstrap_servers, tmp_path, cleanup, **settings)
         pair.await_roles("active", "standby")
-        set_fetch_quota(broker.bootstrap_servers, name, 40_000)
+        set_fetch_quota(broker.bootstrap_servers, name, 400_000)
         pair.client.subscribe({"slow": {"filter": "text exists"}})
-        places = pair.client.publish([{"text": b64encode(noise(750)).decode()} for _ in range(4_000)])
+        places = pair.client.publish([{"text": b64encode(noise(7_500)).decode()} for _ in range(4_000)])
         pair.client.await_committed(pair.active.events_group, pair.active.topics.events)
         slow = [found["event"] for found in pair.client.found if found["subscription"] == "slow"]
         assert sorted((event["partition"], event["offset"]) for event in slow) == sorted(places)
