@@ -3,22 +3,18 @@
 from __future__ import annotations
 
 import threading
-import time
 from contextlib import suppress
 from typing import Self
 
 from tocsin.stream.spark.scheduler import Scheduler
 from tocsin.stream.workers.task_progress import REPORTS_PER_STALL, Work, read_work
 
-THROTTLE_SECONDS = 60.0
-"""A task that waits in a fetch is taken to be throttled, for this long after its stage last read a record.
-
-A quota lets records through in bursts, and Spark reports them only with the executor's next heartbeat.
-"""
-
 
 class WorkWatch:
     """A context manager that polls in a thread of its own, because a call to the JVM can block.
+
+    A task that waits in a fetch counts as reading: a quota lets records through in bursts, and Spark fails a task that
+    gets none for two minutes.
 
     Parameters
     ----------
@@ -39,8 +35,7 @@ class WorkWatch:
         self.steps = 0
         self._scheduler, self._folder = scheduler, folder
         self._interval = stall_seconds / REPORTS_PER_STALL
-        self._records: dict[int, int] = {}
-        self._read_at: dict[int, float] = {}
+        self._stages: set[int] = set()
         self._matched = Work()
         self._done = threading.Event()
 
@@ -53,13 +48,10 @@ class WorkWatch:
 
     def poll(self) -> None:
         """Look for progress in the stages that the previous poll has seen too. Others say nothing about a stall."""
-        before, self._records, now = self._records, self._scheduler.records_read(), time.monotonic()
-        unchanged = {stage for stage, records in self._records.items() if before.get(stage) == records}
-        self._read_at = {stage: self._read_at[stage] if stage in unchanged else now for stage in self._records}
-        if lasting := before.keys() & self._records.keys():
+        before, self._stages = self._stages, self._scheduler.running_stages()
+        if lasting := before & self._stages:
             matched, self._matched = self._matched, read_work(self._folder)
-            recent = {stage for stage in unchanged if now < self._read_at[stage] + THROTTLE_SECONDS}
-            if lasting - unchanged or self._matched != matched or (recent and recent & self._scheduler.fetching()):
+            if self._matched != matched or lasting & self._scheduler.fetching():
                 self.steps += 1
 
     def _run(self) -> None:

@@ -44,7 +44,6 @@ class _Stage(msgspec.Struct, frozen=True, rename="camel"):
     stage_id: int
     attempt_id: int
     num_failed_tasks: int
-    input_records: int = 0
 
 
 class _Thread(msgspec.Struct, frozen=True, rename="camel"):
@@ -94,12 +93,11 @@ class Scheduler:
             ]
         return []
 
-    def records_read(self) -> dict[int, int]:
-        """Return the records that each running stage had read at the latest heartbeats of its executors."""
+    def running_stages(self) -> set[int]:
+        """Return the ids of the running stages."""
         with optional_hook(_NO_PROGRESS):
-            stages = _stages_decoder.decode(self._to_json(self._store.activeStages()))
-            return {stage.stage_id: stage.input_records for stage in stages}
-        return {}
+            return {stage.stage_id for stage in _stages_decoder.decode(self._to_json(self._store.activeStages()))}
+        return set()
 
     def fetching(self) -> set[int]:
         """Return the stages with a task that is waiting for records from Kafka. This takes thread dumps."""
