@@ -83,7 +83,8 @@ def dead_letters(
     source = settings.topics.dead_letters
     selection = Selection(reason, topic, None if key is None else os.fsencode(key), positions, destination=destination)
     with open_client(settings) as client, TopicReader(settings, source, True, client.connection) as reader:
-        unmarked = find_unmarked(selection, reader.read_to(), last) if new else {}
+        # Marks can follow an open transaction of the job, at which a read would otherwise end.
+        unmarked = find_unmarked(selection, reader.read_to(client.connection.end(source)), last) if new else {}
         existing = list(unmarked.values()) if new else selection.latest(reader.read_to(), last)
         if replay and existing:
             _check_one_topic(existing if positions else [])

@@ -5,12 +5,13 @@ import random
 import time
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.support.waiting import wait_for
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.client import redelivery, replay_marks
+from tocsin.stream.client.reader import TopicReader
 from tocsin.stream.kafka.dead_letter_record import dead_letter_record, record_bytes
 
 NOW = time.time_ns() // 1_000_000
@@ -116,3 +117,31 @@ def test_an_interrupted_replay_continues_where_it_stopped(outages, monkeypatch):
         assert outages.replay().returncode == 130
     assert outages.replay().returncode == 0
     assert outages.received("a") == [b"1", b"2", b"3"]
+
+
+def test_an_open_transaction_of_the_job_hides_no_mark(outages, monkeypatch):
+    line, deliver, read_to = outages.line, redelivery._deliver, TopicReader.read_to
+    outages.reject("a", b"1")
+    outages.create("a")
+    job = Producer({"bootstrap.servers": line.bootstrap, "transactional.id": f"{line.prefix}.job"})
+    job.init_transactions(60)
+
+    def begin_and_deliver(*arguments):
+        job.begin_transaction()
+        job.produce(line.dead_letters, b"", partition=0)
+        job.flush(60)
+        return deliver(*arguments)
+
+    def abort_after_the_first_batch(reader, end=None):
+        batches = read_to(reader, end)
+        yield next(batches)
+        job.abort_transaction(60)
+        yield from batches
+
+    with monkeypatch.context() as patch:
+        patch.setattr(redelivery, "_deliver", begin_and_deliver)
+        assert outages.replay().returncode == 0
+    with monkeypatch.context() as patch:
+        patch.setattr(TopicReader, "read_to", abort_after_the_first_batch)
+        assert outages.replay().returncode == 0
+    assert outages.received("a") == [b"1"]
