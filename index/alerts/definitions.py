@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from fractions import Fraction
 from functools import lru_cache
 from typing import NamedTuple
@@ -88,12 +88,19 @@ def observes_keys(definition: Definition) -> bool:
     return options.on_change and not options.until and not definition.scope
 
 
-def can_judge_for(old: Definition, new: Definition | None) -> bool:
-    """Return whether a new version can judge the events that the old one has matched. None stands for a removal."""
+def can_judge_for(old: Definition, new: Definition | None, find_span: Callable[[], tuple[int, int]]) -> bool:
+    """Return whether a new version can judge the events that the old one has matched. None stands for a removal.
+
+    ``find_span`` returns the lowest and the highest timestamp of those events.
+    """
     if new is None or new.paused or not keeps_state(old, new) or observes_keys(old) != observes_keys(new):
         return False
-    (old_start, old_end), (start, end) = _period(old), _period(new)
-    return not observes_keys(old) or (start <= old_start and old_end <= end)
+    if not observes_keys(old) or _period(old) == _period(new):
+        return True
+    # An event outside the old period matched nothing, so inside the new one it would end a run that it continues.
+    earliest, latest = find_span()
+    covered = {(max(start, earliest), min(end, latest)) for start, end in (_period(old), _period(new))}
+    return len(covered) == 1 and earliest != at.NEVER  # an event without a time is outside every bound
 
 
 def _period(definition: Definition) -> tuple[int, int]:

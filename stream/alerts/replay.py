@@ -16,6 +16,7 @@ The rounds of release 0.2.0 have no watermark, and run under the rules of that r
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 import msgspec
@@ -145,9 +146,10 @@ class LogReplay:
         self.last_change = changes.number
 
     def _judge_waiting(self, offset: int, versions: dict[bytes, Definition | None]) -> Iterator[Firings]:
-        """Pass the waiting events through those subscriptions whose new version would ignore them."""
+        """Pass the waiting events through those subscriptions whose new version would ignore or misjudge them."""
         active = (old for old in map(self.state.get, versions) if old is not None and not old.paused)
-        ending = {old.id: old for old in active if not can_judge_for(old, versions[old.id])}
+        find_span = cache(self.waiting.find_span)
+        ending = {old.id: old for old in active if not can_judge_for(old, versions[old.id], find_span)}
         observes = any(map(observes_keys, ending.values()))
 
         def is_relevant(batch: AlertBatch) -> bool:

@@ -148,6 +148,14 @@ class WaitingEvents:
                     copy.add(msgspec.structs.replace(message), batch)
             yield from copy.release(-NEVER)
 
+    def find_span(self) -> tuple[int, int]:
+        """Return the lowest and the highest ``TIMESTAMP`` in the messages. It decodes them all."""
+        earliest, latest = -NEVER, NEVER
+        for _, batch in self.messages():
+            times = AlertBatch.decode(batch).events.columns[col.TIMESTAMP]
+            earliest, latest = int(times.min(initial=earliest)), int(times.max(initial=latest))
+        return earliest, latest
+
     def close(self) -> None:
         """Discard the messages."""
         self._spool.close()

@@ -68,6 +68,23 @@ def test_a_waiting_event_ends_the_run_of_the_edited_policy_alone(edit, tmp_path)
     assert log.statuses()[3:] == [("other", "resolved", 1)]
 
 
+def test_a_longer_validity_does_not_let_an_event_beyond_the_old_one_end_the_run(tmp_path):
+    expiring = RUN | {"not_after": "1970-01-01T00:05:30Z"}
+    log = in_backlog(tmp_path, {"s": expiring}, {"x": 1}, {"x": 1})
+    log.subscribe({"s": RUN})
+    log.batch()
+    assert log.statuses() == [("s", "firing", 0)]
+
+
+@pytest.mark.parametrize("end", ["1970-01-01T01:00:00Z", "1970-01-01T03:00:00Z", None])
+def test_another_validity_that_covers_the_same_events_keeps_the_order_of_time(end, tmp_path):
+    log = in_backlog(tmp_path, {"s": RUN | {"not_after": "1970-01-01T02:00:00Z"}}, {"x": 1}, {}, {"x": 1})
+    log.subscribe({"s": RUN | {"not_after": end}})
+    assert log.alerts == []
+    log.batch()
+    assert log.statuses() == [("s", "firing", 0), ("s", "resolved", 1), ("s", "firing", 2)]
+
+
 def test_an_edit_that_ignores_no_match_keeps_the_order_of_time(tmp_path):
     quiet = {"filter": "x = 1", "alert": {"per": "k", "silence": "90s"}}
     log = in_backlog(tmp_path, {"s": quiet}, {"x": 1}, {}, {"x": 1})
