@@ -149,10 +149,11 @@ class Destinations:
         watched = demand.topics if is_task else demand.topics.union(self._outages)
         if not watched:
             return {}
-        end, timeout = time.monotonic() + self._patience + clients.RETRY_SECONDS, QUICK_SECONDS
+        counted_at, timeout = time.monotonic(), QUICK_SECONDS
         while True:
+            asked_at = time.monotonic()
             self._refresh(demand, watched)
-            began = time.monotonic()  # a wait for the whole cluster does not count
+            began = max(asked_at, time.monotonic() - clients.REQUEST_SECONDS)  # the rest was a wait for all brokers
             self._update_outages(watched, timeout)
             awaited = {
                 topic: outage
@@ -161,12 +162,14 @@ class Destinations:
             }
             if not awaited:
                 return {topic: self._judge(topic) for topic in demand.topics}
-            if time.monotonic() > end or (is_task and timeout == PATIENT_SECONDS):
+            is_cluster_at_fault = time.monotonic() > counted_at + self._patience + clients.RETRY_SECONDS
+            if is_cluster_at_fault or (is_task and timeout == PATIENT_SECONDS):
                 raise Unavailable(awaited)
             timeout = PATIENT_SECONDS
             if not is_task:
                 self.sleep(POLL_SECONDS)
-                self._count_wait(time.monotonic() - began)
+                if self._count_wait(time.monotonic() - began):
+                    counted_at = time.monotonic()
 
     def find_changed(self, ids: Mapping[str, str]) -> dict[str, str]:
         """Return the cause for each topic that has closed, or no longer has its id. Without an answer, none has."""
@@ -247,11 +250,13 @@ class Destinations:
                 outages[topic] = Outage(brokers, max([own, *shared]))
         self._outages = outages
 
-    def _count_wait(self, seconds: float) -> None:
-        """Add to the waits, unless the job's own topics have an outage too. Then no single topic is at fault."""
+    def _count_wait(self, seconds: float) -> bool:
+        """Add to the waits. Return False instead if the job's own topics have an outage too, so no one is at fault."""
         own = self._descriptions.known.get(self._dead_letters)
-        if own is None or not own.absent:
-            self._outages = {topic: Outage(one.brokers, one.waited + seconds) for topic, one in self._outages.items()}
+        if own is not None and own.absent:
+            return False
+        self._outages = {topic: Outage(one.brokers, one.waited + seconds) for topic, one in self._outages.items()}
+        return True
 
     def _judge(self, topic: str) -> Destination:
         if (outage := self._outages.get(topic)) is None:

@@ -21,7 +21,7 @@ class Cluster(TopicDescriptions):
     """Three brokers with ``min.insync.replicas=2``. One that is ``down`` leaves the metadata once it is ``fenced``."""
 
     def __init__(self):
-        self.known, self.now = {}, 0.0
+        self.known, self.now, self.latency = {}, 0.0, 0.0
         self.down, self.fenced, self.later = set(), set(), {}
 
     def sleep(self, seconds):
@@ -42,6 +42,7 @@ class Cluster(TopicDescriptions):
     def refresh(self, topics, with_limits=(), seconds=None):
         while len(self.down) == 3:
             self.sleep(1)
+        self.sleep(self.latency if topics else 0)
         for topic in topics:
             replicas = [SimpleNamespace(id=broker) for broker in REPLICAS[topic]]
             in_sync = [node for node in replicas if node.id not in self.fenced]
@@ -117,6 +118,21 @@ def test_an_outage_of_another_broker_gets_its_own_wait(cluster, prepare):
     prepare("a")
     cluster.kill(2)
     assert prepare("a", "c") == (60, ["a", "c"])
+
+
+def test_the_time_for_describing_many_topics_is_part_of_the_wait(cluster, prepare):
+    cluster.kill(1)
+    cluster.sleep(9)
+    cluster.latency = 0.75
+    assert prepare("a", "c") == (60, ["a"])
+
+
+def test_an_outage_that_begins_during_the_wait_for_another_does_not_stop_the_job(cluster, prepare, monkeypatch):
+    monkeypatch.setitem(REPLICAS, "d", [4])
+    cluster.kill(1)
+    cluster.later |= {50: lambda: cluster.kill(2), 100: lambda: (cluster.recover(), cluster.kill(4))}
+    seconds, closed = prepare("a", "c", "d")
+    assert (seconds > 120, closed) == (True, ["d"])
 
 
 def test_the_time_without_any_broker_does_not_count(cluster, prepare):
