@@ -10,7 +10,7 @@ from tocsin.stream.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.acls import check_acls
 from tocsin.stream.kafka.destinations import explain_blockage
-from tocsin.stream.kafka.errors import as_acl_error
+from tocsin.stream.kafka.errors import COMPRESSION_ERRORS, COMPRESSION_REMEDY, as_acl_error
 
 FENCED = (KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH)
 """Errors of a producer whose transactional id was taken over, or whose transaction timed out."""
@@ -48,6 +48,8 @@ def transaction_error(settings: Settings, name: str, error: KafkaError, seconds:
         if (missing := _denied(settings, name, error)) is not None:
             return missing
         remedy = TOO_LARGE if error.code() == KafkaError.MSG_SIZE_TOO_LARGE else ""
+        if error.code() in COMPRESSION_ERRORS:
+            remedy = f"; {COMPRESSION_REMEDY}"
         if has_timed_out or error.retriable() or error.code() in _TIMEOUTS:
             remedy += _blockage(settings)
         return TocsinError(f"the Kafka transaction of {name} failed: {error.str()} ({error.name()}){remedy}")

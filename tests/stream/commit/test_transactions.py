@@ -17,6 +17,7 @@ from tocsin.schemas.records import DeadLetter
 from tocsin.stream.commit.output import ATTEMPTS, TransactionalOutput
 from tocsin.stream.config.settings import load_settings
 from tocsin.stream.formats import rows, transaction_parts
+from tocsin.stream.kafka.errors import COMPRESSION_ERRORS
 
 Failure = BaseException | None
 
@@ -200,6 +201,14 @@ def test_fencing_detected_during_the_abort_is_reported(broker: Broker) -> None:
     broker.fail("commit", ABORTED)
     broker.fail("abort", FENCED)
     with pytest.raises(TocsinError, match="another job named job-events has taken over"):
+        made.commit(BATCH, {0: 5, 1: 7})
+
+
+@pytest.mark.parametrize("code", COMPRESSION_ERRORS)
+def test_a_refused_codec_is_named(broker, code):
+    made = output(broker)
+    broker.fail("commit", *[error(code, abort=True)] * ATTEMPTS)
+    with pytest.raises(TocsinError, match=r"failed: .*; if the brokers lack the codec, set compression\.type"):
         made.commit(BATCH, {0: 5, 1: 7})
 
 
