@@ -30,6 +30,7 @@ from tocsin.stream.counts import recorder
 from tocsin.stream.counts.store import AlertCount, alert_counts
 from tocsin.stream.formats.record_headers import ORIGINAL_TIME_HEADER
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.topic_descriptions import Destination, TopicDescriptions
 
 STAGE_PLACES = ["alerts.produced", "alerts.offsets-sent", "alerts.committed", "alerts.snapshot"]
 NO_CONTEXT = type("Context", (), {"obj": (None, [])})
@@ -340,6 +341,23 @@ def test_an_alert_has_its_subscriptions_topic_and_labels_and_the_events_body(job
     else:
         assert [(name, json.loads(value)) for name, value in b.headers()] == [("trace", 7), ("tocsin.alert", details)]
         assert [(n["rank"], n["event_body"], n["event"]["key_base64"]) for n in job.alerts()] == [(0, {"x": 1}, "/w==")]
+
+
+def test_a_stop_ends_the_wait_for_the_leader_of_an_alerts_topic(job_with, monkeypatch):
+    def find_no_leader(descriptions, topics, *_):
+        descriptions.known |= {one: Destination(absent=frozenset([1] * (one == topic))) for one in topics}
+
+    topic = f"own-{random.getrandbits(48)}.a"
+    monkeypatch.setattr(TopicDescriptions, "_fetch", find_no_leader)
+    job = job_with(f"topics.outputs={topic[:-1]}*", "topics.leader_wait_seconds=3600")
+    job.subscribe({"a": COOLDOWN | {"topic": topic}})
+    job.publish(0, {"x": 1})
+    job.start().batch()
+    wait_for(lambda: topic in "".join(job.run.feed.output_delays()), 60)
+    running = job.run.feed._running
+    job.close()
+    wait_for(running.thread.join, 60)
+    running.thread.check()
 
 
 def test_an_event_larger_than_a_record_and_evictions_are_replayed_identically(job_with, monkeypatch):
