@@ -5,7 +5,8 @@ therefore publishes a random token, as the metadata of the subscription query's 
 driver can write those. A run first replaces the token and then fences the tasks' transactional ids; a task first takes
 its id and then reads the token. So a task of an earlier run is either fenced, or finds a token that is not its own.
 
-The driver's producers read the token too, whenever one of them is replaced. So a run without tasks also publishes one.
+The driver's producers read the token too, whenever one of them is replaced. So a run without tasks also publishes one,
+and every run does so before it takes the event query's id.
 """
 
 from __future__ import annotations

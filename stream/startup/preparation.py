@@ -204,6 +204,7 @@ class Preparation:
 
     def _events_output(self, claim: RunClaim) -> TransactionalOutput:
         topics = self.settings.topics.events
+        claim.publish()  # first, or an earlier run that replaces its producer could take the id back and keep it
         return TransactionalOutput(self.settings, EVENTS, topics, lambda: claim.take_over(self.ends))
 
     def _usable_index(
