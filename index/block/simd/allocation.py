@@ -11,6 +11,7 @@ import itertools
 import math
 import mmap
 import weakref
+from contextlib import suppress
 from typing import Any
 
 import numpy as np
@@ -73,7 +74,8 @@ def _acquire(size: int) -> npt.NDArray[np.uint8]:
         # Allocate an eighth extra, so that a slightly larger array can reuse the mapping.
         pages = mmap.mmap(-1, size + size // 8, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
         if hasattr(mmap, "MADV_HUGEPAGE"):
-            pages.madvise(mmap.MADV_HUGEPAGE)
+            with suppress(OSError):  # Linux rejects the advice if it was built without transparent huge pages
+                pages.madvise(mmap.MADV_HUGEPAGE)
     buffer = np.frombuffer(pages, np.uint8)
     weakref.finalize(buffer, _release, pages).atexit = False
     return buffer

@@ -116,3 +116,9 @@ def test_matching_small_blocks_frees_the_mappings_of_a_large_one(
     for _ in range(5):
         matcher.match(block)
     assert left not in allocation._pool
+
+
+def test_a_system_that_rejects_the_advice_for_huge_pages_gives_ordinary_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mmap.MADV_HUGEPAGE", 9999, raising=False)  # unknown advice gets the same error, EINVAL
+    monkeypatch.setattr(allocation, "_pool", [])
+    assert not allocation.zeros(allocation.POOLED_BYTES, np.uint8).any()
