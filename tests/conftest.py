@@ -37,7 +37,7 @@ SHARED_JOB = tuple(
 """The files that use the job of tests/e2e/conftest.py, in the order in which they run; the last leaves it stopped."""
 
 SERVED = SHARED_JOB[:2]
-"""These mostly wait for the console to poll, so they run beside the others, with an instance of that job to themselves."""
+"""These mostly wait for the console to poll, so they run beside the others, with their own instance of that job."""
 
 LONGEST = ("tests/index/block/test_compilation.py",)
 """These start first, so that no process is left to finish them alone."""

@@ -24,10 +24,11 @@ from multiprocessing.connection import Connection, wait
 from pathlib import Path
 from typing import cast
 
+from numba.core.registry import cpu_target
+
 from tocsin.index.jit.cache import KernelBusy, KernelCache, claim_file
 from tocsin.index.jit.folders import cache_folders
 from tocsin.index.jit.marker import first_stage_of, mark, state_file
-from tocsin.index.jit.target import kernel_target
 
 Step = Callable[[], object]
 
@@ -48,7 +49,7 @@ def main(module: str, engine: str, lock: str) -> None:
     tempfile.tempdir = str(scratch)
     gc.disable()  # the workers collect after each kernel
     warm_up = import_module(module)
-    kernel_target.target_context.refresh()  # once for all workers
+    cpu_target.target_context.refresh()  # once for all workers
     gc.freeze()
     first, total = warm_up.first_steps(engine), warm_up.code_bytes(engine)
     steps = [*first, *warm_up.steps(engine)]

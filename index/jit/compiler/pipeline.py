@@ -6,6 +6,8 @@ from typing import Any
 
 from numba.core.compiler import CompilerBase, DefaultPassBuilder
 from numba.core.compiler_machinery import PassManager
+from numba.core.registry import cpu_target
+from numba.core.runtime import rtsys
 from numba.core.typed_passes import IRLegalization, NativeLowering
 
 from tocsin.index.jit.compiler import lowering
@@ -22,6 +24,11 @@ NEEDED_PASSES = (
 
 class InnerCompiler(CompilerBase):
     """The compiler for the implementations of overloaded functions, which may index from the end of an array."""
+
+    def __init__(self, *arguments: Any) -> None:
+        # Numba builds its runtime once, with the first context that compiles. Other code needs it in Numba's own.
+        rtsys.initialize(cpu_target.target_context)
+        super().__init__(*arguments)
 
     def define_pipelines(self) -> list[PassManager]:
         """Return the one pipeline."""

@@ -298,13 +298,14 @@ USER_TARGET = """
 import numba, llvmlite.binding as llvm
 own = numba.njit(lambda x: x + 1)
 print(own(1), own.targetctx.codegen().magic_tuple()[1] == llvm.get_host_cpu_name())
+assert numba.core.runtime.rtsys.library.codegen is own.targetctx.codegen()
 """
 
 
 @needs_avx2
 def test_portable_kernels_are_found_on_another_processor_and_leave_the_user_s_target_alone(programs):
     programs.let_finish()
-    program = "await_kernels('tiny'); import tiny_steps; print(tiny_steps.last(1))"
+    program = "import tiny_steps; tiny_steps.shared(1); await_kernels('tiny'); print(tiny_steps.last(1))"
     other = "import llvmlite.binding as llvm; llvm.get_host_cpu_name = lambda: 'haswell'; "
     assert programs.run(program + USER_TARGET, TOCSIN_PORTABLE="1")[0] == "3\n2 True\n"
     assert programs.run(other + program, TOCSIN_PORTABLE="1") == ("3\n", "")
