@@ -13,6 +13,7 @@ from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.contract.engine import Engine
 from tocsin.index.indexing import merge_policy
 from tocsin.index.indexing.compaction import has_room, stats_of
+from tocsin.index.jit.cache import is_cached_only
 from tocsin.index.search.reader import LiveSegment
 from tocsin.index.segments.building import Warn, log_warning
 
@@ -101,6 +102,8 @@ class MergeScheduler:
 
     def _start(self, inputs: list[LiveSegment]) -> None:
         """Start a merge, unless it has failed before or must wait until another has ended."""
+        if is_cached_only():  # its thread would compile the kernels that are missing; a later change plans it again
+            return
         running = [_count_live(merge.inputs.values()) for merge in self.running]
         has_failed = frozenset(live.segment.info.name for live in inputs) in self._failed
         if has_room(_count_live(inputs), running) and not has_failed:

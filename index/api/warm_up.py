@@ -22,7 +22,7 @@ _TOP = 10
 
 def plain_steps() -> list[Callable[[], None]]:
     """Return steps that reach the large kernels by different routes, so that two workers compile them side by side."""
-    return [_translate, _match_one, _change, _scan_one]
+    return [_translate, _match_all, _match_one, _change, _scan_one]
 
 
 def _translate() -> None:
@@ -32,6 +32,10 @@ def _translate() -> None:
 
 def _match_one() -> None:
     _search(_build())
+
+
+def _match_all() -> None:
+    _search(_build(), top=0)
 
 
 def _change() -> None:
@@ -50,6 +54,6 @@ def _build() -> Snapshot:
     return Snapshot(1, open_segments(engine, build_segments(engine, plain, BuildOptions())), {})
 
 
-def _search(snapshot: Snapshot) -> None:
+def _search(snapshot: Snapshot, top: int = _TOP) -> None:
     search = EventSearch(snapshot, EventDecoder(projection_of(snapshot), DEFAULT_LIMITS))
-    search.match_one(b'{"a": "x", "b": 2}', 0, RankingOptions(_TOP))
+    search.match_one(b'{"a": "x", "b": 2}', 0, RankingOptions(top))

@@ -48,6 +48,7 @@ before = compiled()
 matcher = tocsin.Matcher()
 matcher.add("late", "origin = 'JFK' and dep_delay > 60", priority=1, labels={"desk": "ops"})
 assert matcher.match({"origin": "JFK", "dep_delay": 75}, top=10)
+assert matcher.match({"origin": "JFK", "dep_delay": 75})
 matcher = tocsin.Matcher()
 for number in range(100):
     matcher.add(str(number), f"origin = 'JFK' and gate = {number % 9} and dep_delay > {number}")

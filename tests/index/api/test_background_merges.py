@@ -13,6 +13,7 @@ from tocsin import Matcher
 from tocsin.index.api import background_merge, merge_scheduler, tail
 from tocsin.index.api.memory_segments import merge_segments
 from tocsin.index.indexing.merge_policy import FACTOR
+from tocsin.index.jit.cache import cached_only
 from tocsin.index.segments.manifest import latest
 
 IDS = [f"s{number}" for number in range(FACTOR)]
@@ -218,3 +219,12 @@ if child := ctypes.PyDLL(None).fork():
     sys.exit(os.waitpid(child, 0)[1])
 """
     assert subprocess.run([sys.executable, "-c", script], timeout=120).returncode == 0
+
+
+def test_no_merge_starts_while_only_the_first_kernels_may_be_used(tmp_path):
+    add_segments().save(tmp_path)  # compiles what the cache lacks
+    with cached_only():
+        matcher = add_segments()
+    assert (matcher._index.running_merges, sizes(matcher)) == ([], [1] * FACTOR)
+    matcher.save(tmp_path)
+    assert sizes(matcher) == [FACTOR]
