@@ -314,6 +314,7 @@ def test_slow_stop_exits_at_the_deadline_with_a_message() -> None:
     done = subprocess.run([sys.executable, "-uc", program], capture_output=True, text=True, timeout=50)
     assert (done.returncode, done.stdout, done.stderr) == (
         0,
+        "stopping on SIGTERM, which takes up to 1 s\n"
         "the shutdown took too long, exiting now; any unfinished micro-batch is replayed at the next start\n",
         "",
     )
@@ -347,5 +348,6 @@ def test_signal_is_handled_while_native_code_blocks_the_main_thread() -> None:
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=50)
     assert (done.returncode, done.stdout) == (
         0,
+        "stopping on SIGTERM, which takes up to 1 s\n"
         "the shutdown took too long, exiting now; any unfinished micro-batch is replayed at the next start\n",
     )
