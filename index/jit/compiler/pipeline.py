@@ -7,7 +7,7 @@ from typing import Any
 from numba.core.compiler import CompilerBase, DefaultPassBuilder
 from numba.core.compiler_machinery import PassManager
 from numba.core.registry import cpu_target
-from numba.core.runtime import rtsys
+from numba.core.runtime import rtsys  # type: ignore[attr-defined]
 from numba.core.typed_passes import IRLegalization, NativeLowering
 
 from tocsin.index.jit.compiler import lowering
@@ -28,7 +28,7 @@ class InnerCompiler(CompilerBase):
     def __init__(self, *arguments: Any) -> None:
         # Numba builds its runtime once, with the first context that compiles. Other code needs it in Numba's own.
         rtsys.initialize(cpu_target.target_context)
-        super().__init__(*arguments)
+        super().__init__(*arguments)  # type: ignore[no-untyped-call]
 
     def define_pipelines(self) -> list[PassManager]:
         """Return the one pipeline."""
