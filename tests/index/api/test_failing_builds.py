@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 import pytest
 
 from tests.support.failing_builds import fail_builds
+from tests.support.index.without_kernels import withhold_kernels
 from tocsin import Matcher, TocsinError
 from tocsin.index.api import memory_index, tail
-from tocsin.index.api.memory_index import MemoryIndex
 from tocsin.index.indexing.merge_policy import FACTOR
 
 BAD = {"bad": ""}
@@ -85,7 +85,7 @@ def test_a_subscription_that_the_oracle_has_matched_while_compiling_is_in_effect
     fail_builds(monkeypatch)
     matcher = Matcher()
     with monkeypatch.context() as patch:
-        patch.setattr(MemoryIndex, "poll_kernels", lambda self: False)
+        withhold_kernels(patch)
         matcher.add("early", "a = 1", labels=BAD)
         assert ids(matcher, {"a": 1}) == ["early"]
         matcher.add("early", "a = 2", labels=BAD)

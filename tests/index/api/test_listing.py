@@ -4,9 +4,9 @@ import random
 
 import pytest
 
+from tests.support.index.without_kernels import withhold_kernels
 from tocsin import Matcher
 from tocsin.index.api import listing
-from tocsin.index.api.memory_index import MemoryIndex
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 
 
@@ -28,7 +28,7 @@ def test_pages_agree_with_a_scan_under_changes(case, monkeypatch):
         model |= {id_: body["labels"] for id_, body in added.items()}
         assert matcher.remove(gone := text()) == (model.pop(gone, None) is not None)
         if step == 50 and case == "compiling":
-            monkeypatch.setattr(MemoryIndex, "poll_kernels", lambda self: False)
+            withhold_kernels(monkeypatch)
         after, prefix, wanted = rng.choice([None, text()]), text()[: rng.randrange(3)], labels()
         selected = [id_ for id_ in sorted(model) if id_.startswith(prefix) and wanted.items() <= model[id_].items()]
         limit = rng.choice([None, 1, 5])

@@ -8,8 +8,8 @@ from enum import Enum
 import numpy as np
 import pytest
 
+from tests.support.index.without_kernels import withhold_kernels
 from tocsin import Alert, Matcher, TocsinError, ValidationError
-from tocsin.index.api.memory_index import MemoryIndex
 from tocsin.index.reference.oracle import as_score, best_matches
 from tocsin.index.reference.ranking import tie_key
 from tocsin.index.search import search
@@ -41,7 +41,7 @@ def ids(matches):
 @pytest.fixture(params=["kernels", "oracle"])
 def auction(request, monkeypatch):
     if request.param == "oracle":
-        monkeypatch.setattr(MemoryIndex, "poll_kernels", lambda self: False)
+        withhold_kernels(monkeypatch)
     return matcher_of({id_: bid(*fields) for id_, fields in BIDS.items()})
 
 

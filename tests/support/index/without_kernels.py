@@ -1,0 +1,9 @@
+"""Lets matchers behave as they do before any kernel is compiled."""
+
+from tocsin.index.api.memory_index import MemoryIndex
+from tocsin.index.jit.first_stage import EarlyKernels
+
+
+def withhold_kernels(patch):
+    patch.setattr(MemoryIndex, "poll_kernels", lambda self: False)
+    patch.setattr(EarlyKernels, "are_worth_trying", lambda self: False)
