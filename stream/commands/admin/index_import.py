@@ -131,7 +131,7 @@ def _replace(settings: Settings, lines: BinaryIO, check: bool, allow_empty: bool
         return
     with open_client(settings) as client:
         result = client.replace(new, wait=wait, timeout=timeout)
-    counts = ", ".join(f"{count:,} {name}" for name, count in msgspec.structs.asdict(result).items())
+    counts = ", ".join(f"{getattr(result, name):,} {name}" for name in ("added", "changed", "removed", "unchanged"))
     print_message(
         f"replaced the subscriptions in {settings.topics.subscriptions}: {counts}{'; the job has indexed them' * wait}"
     )
