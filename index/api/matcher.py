@@ -19,7 +19,7 @@ from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput, Seed
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.api.oracle_search import Outcome, match_with_oracle, suits_oracle
-from tocsin.index.api.packing import pack, unpack
+from tocsin.index.api.packing import pack, unpack, without_attributes
 from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.api.results import Alert, Explanation, Incident, Match
 from tocsin.index.api.search import EventSearch, RankingOptions
@@ -112,22 +112,8 @@ class Matcher(SubscriptionSet):
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle and copy through `save` and `load`. A matcher from `open` still follows its directory."""
         directory = None if self._loader is None else self._loader.directory
-        return self._restore, (pack(self.save), self._limits, directory), self._subclass_state()
-
-    def _subclass_state(self) -> object:
-        """Return the result of ``__getstate__`` without the attributes that `_restore` sets."""
-        inherited = vars(Matcher())
-
-        def own(attributes: dict[str, Any]) -> dict[str, Any]:
-            return {name: value for name, value in attributes.items() if name not in inherited}
-
-        match self.__getstate__():
-            case dict(attributes):
-                return own(attributes)
-            case tuple((dict(attributes), dict(slots))):
-                return own(attributes), slots
-            case state:
-                return state
+        of_subclass = without_attributes(self.__getstate__(), vars(Matcher()))  # `_restore` sets the others
+        return self._restore, (pack(self.save), self._limits, directory), of_subclass
 
     @classmethod
     def _restore(cls, files: Mapping[str, bytes], limits: Limits, directory: AnyPath | None) -> Self:

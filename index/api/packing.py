@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import TypeVar
 
@@ -29,3 +29,18 @@ def unpack(files: Mapping[str, bytes], load: Callable[[str], Loaded]) -> Loaded:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(content)
         return load(folder)
+
+
+def without_attributes(state: object, names: Collection[str]) -> object:
+    """Return a result of ``__getstate__`` without these attributes. Slots and other kinds of state stay as they are."""
+
+    def keep_others(attributes: dict[str, object]) -> dict[str, object]:
+        return {name: value for name, value in attributes.items() if name not in names}
+
+    match state:
+        case dict(attributes):
+            return keep_others(attributes)
+        case tuple((dict(attributes), dict(slots))):
+            return keep_others(attributes), slots
+        case _:
+            return state
