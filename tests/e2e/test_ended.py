@@ -42,8 +42,8 @@ def test_ctrl_c_while_spark_starts_stops_the_job_without_an_error(broker: Any, t
             time.sleep(0.1)
         assert job.process.wait(60) == 0, job.process.tail(40)
         # On a busy machine, the deadline of the shutdown passes before Spark is up.
-        lines = [line for line in job.process.tail(2).splitlines() if "the shutdown took too long" not in line]
-        assert "starting Spark" in lines[-1]
+        lines = [line for line in job.process.tail(3).splitlines() if "the shutdown took too long" not in line]
+        assert ("starting Spark" in lines[-2], "stopping on SIGINT" in lines[-1]) == (True, True), lines
         job.await_gone()
     finally:
         job.clean_up()

@@ -90,7 +90,7 @@ def _apply_policies():
 
 
 def _open_earlier_formats():
-    for folder in sorted(path for path in DATA.iterdir() if path.is_dir()):
+    for folder in sorted(manifests.parent for manifests in DATA.glob("*/manifests")):
         matcher = Matcher.load(folder)
         matcher.match(EVENT)
         matcher.notify([EVENT] * 2)
