@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from tests.conftest import SERVED
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, set_topic_config
 from tests.support.stream.command_line import CommandLine
 from tests.support.stream.ratification import ratification_of
@@ -46,7 +47,9 @@ def shared_job(broker: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 
 
 @pytest.fixture(scope="module")
-def live(broker: Any, shared_job: JobUnderTest) -> Iterator[tuple[JobUnderTest, Client]]:
+def live(
+    request: pytest.FixtureRequest, broker: Any, shared_job: JobUnderTest
+) -> Iterator[tuple[JobUnderTest, Client]]:
     """The shared job, running and without subscriptions, with an empty log and a client that has seen no output.
 
     A test file may stop, crash and restart the job, and may leave it stopped.
@@ -67,6 +70,8 @@ def live(broker: Any, shared_job: JobUnderTest) -> Iterator[tuple[JobUnderTest, 
         job.clear_log()
         yield job, client
     assert ratification_of(job).problems == []
+    if request.node.nodeid == SERVED[-1]:  # while idle, the job and its broker would take a fifth of two cores
+        job.clean_up()
 
 
 @pytest.fixture
