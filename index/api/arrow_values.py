@@ -13,6 +13,7 @@ from typing import Any, Final
 import pyarrow as pa
 
 from tocsin.index.api.column_names import require_distinct
+from tocsin.index.api.invalid_text import InvalidText
 from tocsin.schemas.codecs.scalars import bytes_value, exact_integer, timestamp_value
 
 _DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
@@ -57,7 +58,7 @@ def _indirect_values(array: pa.Array) -> list[Any]:
     """Return the values of a column whose cells refer to another array."""
     if pa.types.is_dictionary(array.type):
         if array.type.value_type == pa.string_view():  # the categories of Polars, which Arrow cannot decode
-            return list(array.to_pylist())
+            return _list_values(array)
         with suppress(pa.ArrowNotImplementedError):
             return arrow_values(array.dictionary_decode())
     return [arrow_value(scalar) for scalar in array]
@@ -67,10 +68,21 @@ def _scalar_values(array: pa.Array) -> list[Any]:
     kind = array.type
     if pa.types.is_floating(kind) and kind.bit_width < 64:  # 19.99, not 19.989999771118164; null becomes NaN
         return [None if number != number else float(str(number)) for number in array.to_numpy(zero_copy_only=False)]
-    values: list[Any] = array.to_pylist()
+    values = _list_values(array)
     if pa.types.is_decimal(kind):
         return _convert(values, exact_integer)
     return _convert(values, bytes_value) if kind in _BINARY or pa.types.is_fixed_size_binary(kind) else values
+
+
+def _list_values(array: pa.Array) -> list[Any]:
+    """Return Arrow's own conversion, with `InvalidText` for each string that it cannot decode."""
+    try:
+        values: list[Any] = array.to_pylist()
+    except UnicodeDecodeError:
+        if len(array) == 1:
+            return [InvalidText()]
+        return _list_values(array[: len(array) // 2]) + _list_values(array[len(array) // 2 :])
+    return values
 
 
 def _temporal_values(array: pa.Array) -> list[Any]:
@@ -99,8 +111,10 @@ def _interval(span: Any) -> dict[str, float]:
     return {"months": span.months, "days": span.days, "milliseconds": span.nanoseconds / 10**6}
 
 
-def _map(entries: list[dict[str, Any]]) -> dict[str, Any]:
-    pairs = (entry.values() for entry in entries)
+def _map(entries: list[dict[str, Any]]) -> dict[str, Any] | InvalidText:
+    pairs = [entry.values() for entry in entries]
+    if any(isinstance(key, InvalidText) for key, _ in pairs):
+        return InvalidText()
     return {str(key).lower() if isinstance(key, bool) else str(key): item for key, item in pairs}
 
 

@@ -22,6 +22,7 @@ import msgspec
 import numpy as np
 
 from tocsin.index.api.column_names import require_distinct
+from tocsin.index.api.invalid_text import PROBLEM, InvalidText
 from tocsin.index.api.tables import is_table, list_cells
 from tocsin.schemas.codecs.scalars import exact_integer
 from tocsin.schemas.errors import TocsinError
@@ -68,6 +69,8 @@ def to_json_value(value: object) -> object:
     """Convert a value that the JSON encoders do not know."""
     if (converted := _convert(value)) is not NotImplemented:
         return converted
+    if isinstance(value, InvalidText):
+        raise ValueError(PROBLEM)
     if is_table(value):
         raise TypeError("a table holds several events; pass it to match_many or publish_many")
     raise TypeError(f"a value of type {type(value).__name__} is not supported; convert it to a string or a number")

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from tocsin.index.api.invalid_text import PROBLEM, InvalidText
 from tocsin.index.api.tables import Table, is_table, iterate_rows, read_policy_cell
 from tocsin.schemas.codecs.json_syntax import parse
 from tocsin.schemas.codecs.wire_subscription import max_json_depth
@@ -102,6 +103,8 @@ def _row_pair(row: Mapping[str, Any]) -> _Pair:
 
 
 def _split_id(fields: dict[str, Any]) -> _Pair:
+    if isinstance(fields.get("id"), InvalidText):
+        raise TocsinError(f"a cell of the column 'id' cannot be read: {PROBLEM}")
     return _to_text(fields.pop("id", "")), fields
 
 

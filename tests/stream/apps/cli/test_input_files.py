@@ -275,6 +275,13 @@ def test_rows_after_the_sample_keep_the_types(monkeypatch):
     assert events == [{"a": 1, "b": "01"}, {"a": 2, "b": "x\ny"}, {"a": "007", "b": "3", "c": 4}]
 
 
+def test_a_parquet_string_that_is_not_utf8_rejects_only_its_row():
+    events, problems = read(parquet(pa.table({"a": pa.array([b"x", b"\xe9", b"y"]).view(pa.string())})))
+    assert events == [{"a": "x"}, {"a": "y"}]
+    assert len(problems) == 1
+    assert "UTF-8" in str(problems)
+
+
 def test_parquet_values_keep_their_meaning():
     moment = datetime(2026, 5, 1, 8, tzinfo=UTC)
     columns = {

@@ -14,6 +14,7 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from tocsin.index.api.arrow_values import arrow_rows
+from tocsin.index.api.invalid_text import InvalidText
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.inputs.source import Record, Source, oversized
 
@@ -30,7 +31,14 @@ EXPANSION = 16
 """A row takes at most this many times the size of its JSON in Parquet, where a digit can be a long number."""
 
 _REPEATING_ENCODINGS = frozenset({"PLAIN_DICTIONARY", "RLE_DICTIONARY", "DELTA_BYTE_ARRAY"})
-_encode = msgspec.json.Encoder(decimal_format="number", enc_hook=str).encode
+
+
+def _to_text(value: object) -> str | msgspec.Raw:
+    """Return a value that JSON lacks as a string. Invalid UTF-8 stays invalid, so that its row is rejected."""
+    return msgspec.Raw(b'"\xff"') if isinstance(value, InvalidText) else str(value)
+
+
+_encode = msgspec.json.Encoder(decimal_format="number", enc_hook=_to_text).encode
 
 
 def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record]:
