@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import chain
 from typing import NamedTuple
 
@@ -13,14 +14,18 @@ from tocsin.index.events.derivations import Family
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.columns.terms import text_bytes
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.index.primitives.text.division import add_variants, fold_words
-from tocsin.index.primitives.text.spans import Spans
+from tocsin.index.primitives.text.spans import KIND_BYTES, Spans
 from tocsin.index.primitives.text.tokeniser import join_words, word_spans
 from tocsin.index.primitives.text.transforms import fold, reverse, transform
-from tocsin.schemas.functions import words
+from tocsin.schemas.functions import stems, words
 from tocsin.schemas.functions.derived import FUNCTIONS, Args, derived_values
 from tocsin.schemas.values import Value
+
+STEMS = "~stem"
+"""The function that stems a word, or each of some joined words."""
 
 _NO_NUMBERS = ExactNumbers.of([])
 
@@ -54,6 +59,8 @@ def text_columns(values: Sequence[Value], entries: Entries, family: Family) -> I
     step = max(1, _SHARED_RESULTS // size) if FUNCTIONS[family.function].takes_instant else 1
     for start in range(0, len(family.args), step):
         members = family.args[start : start + step]
+        if family.function == STEMS:
+            compiled = partial(_stem_texts, str(members[0][0]))
         if compiled and isinstance(values, Texts):
             first, place, numbers, texts = compiled(values)
             member = np.zeros(len(texts), np.int32)
@@ -104,6 +111,16 @@ def _whole(texts: Texts) -> _Results:
     data, start, stop = Spans.of_keys(transform(texts.keys, words.normalise, lower=True))
     has_word = start < stop
     return _distinct(Spans(data, start[has_word], stop[has_word]), starts_of(has_word.astype(np.int64), len(texts)))
+
+
+def _stem_texts(language: str, texts: Texts) -> _Results:
+    """Stem all strings in one call, with separators in place of their type letters. Stemming keeps the separators."""
+    data, separator = texts.keys.data[: texts.keys.offsets[-1]].copy(), ord(words.SEPARATOR)
+    data[texts.keys.offsets[:-1]] = separator
+    found = np.frombuffer(text_bytes(stems.stem(str(data.data, "utf-8", "surrogatepass"), language)), np.uint8)
+    rank = np.flatnonzero(data == separator).searchsorted(texts.keys.offsets)
+    bounds = np.append(np.flatnonzero(found == separator), len(found))[rank]
+    return _distinct(Spans(found, bounds[:-1] + KIND_BYTES, bounds[1:]), np.arange(len(texts) + 1))
 
 
 COMPILED: dict[str, Callable[[Texts], _Results]] = {

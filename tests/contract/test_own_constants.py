@@ -94,3 +94,13 @@ def test_long_arrays_and_blocks_in_several_slices_get_the_oracles_answers(monkey
     events = [Event({"cost": own, "price": own, "text": tuple(map(str, own)), "ship": (2,)}) for own in arrays]
     agree(BlockEngine(), subscriptions, events[:3])
     agree(BlockEngine(), subscriptions, events)
+
+
+def test_formulas_find_their_operands_in_events_of_any_width():
+    rng, names = random.Random(3), [f"a{number}" for number in range(60)]
+    formulas = ("{} * {c} + {} > 9", "abs({}) * {c} + to_number({}) > 9", "{} > field({} * {c})")
+    filters = [one.format(*rng.sample(names, 2), c=c) for one in formulas * 10 for c in (0.5, 2, 3)]
+    filters += [f"to_number(a0) * {c} + {name} > 9" for c, name in enumerate(names)]
+    chosen = (rng.sample(names, width) for width in (0, 1, 2, 3, 30, 59, 60) * 3)
+    events = [Event({name: rng.choice(((1,), (7,), ("4", 3))) for name in own}) for own in chosen]
+    agree(BlockEngine(), numbered(map(parse_filter, filters)), events)

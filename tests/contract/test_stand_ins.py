@@ -3,6 +3,8 @@
 import json
 import math
 import random
+from collections import Counter
+from unittest.mock import Mock
 
 import pytest
 
@@ -12,7 +14,7 @@ from tests.support.planning import planned
 from tests.support.seeds import seeds
 from tocsin import Matcher
 from tocsin.index.engines.block.engine import BlockEngine
-from tocsin.index.engines.block.matching.chunks.translated_block import REQUESTS
+from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, REQUESTS
 from tocsin.index.engines.block.matching.evaluation import lazy_rows
 from tocsin.index.engines.block.translation import deriving
 from tocsin.index.events.event_block import EventBlock
@@ -20,6 +22,7 @@ from tocsin.index.primitives.text.pattern_index import PatternIndex
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.expression import GeoDistance
 from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.functions import stems
 from tocsin.schemas.functions.geo import Point, distance
 from tocsin.schemas.functions.record_types import TYPED
 from tocsin.schemas.records import Event
@@ -49,6 +52,8 @@ TEXT_TESTS = (
     *("{a} has {w} ignore accents", "{a} has {w} within 1 words of {w}", "{a} has 'one x' within 2 words of {w}"),
     *("{a} contains {p} ignore case", "{a} ends with {w}", "{a} in ('one' ^3, 'x', 'Two')", "lower({a}) has {w}"),
     *("{a} matches '.*(o|T)[a-z]+ .*'", "{a} matches '[^ ]*'", "{a} glob '*e*x*'", "{a} within ({w}, 1)", "{a} exists"),
+    *("stem({a}, 'english') has any ({w} ^2, 'ones')", "stem({a}, 'french') has '{v} {v}'"),
+    *("stem({a}, 'english') has 'ones' within 1 words of {w}", "stem({a}, 'turkish') in ({w}, 'izmir' ^2)"),
 )
 NUMBER_TESTS = (
     *("n * {c} + m < 3", "n / m in (1 ^2, 0.5, 2)", "n % m = 1", "abs(n - m) > {c}", "round(n * {c}) % 2 in (0, 1 ^2)"),
@@ -125,6 +130,7 @@ def test_single_events_and_blocks_give_the_oracles_scores(seed):
         "* has 'a' within 1 words of 'b' or t has 'wrote' within 0 words of 'report'",
         *("n < field(o.m)", "lower(t) contains field(lower(v))", "q within 1 km of (52.5, 13.4)"),
         *(f"not {name} within 1 km of (52.5, 13.4)" for name in "to"),
+        *("stem(t, 'english') has 'reports'", "stem(t, 'english') has 'reports' within 0 words of 'wrote'"),
     ],
 )
 def test_a_common_event_needs_no_evaluator(text):
@@ -206,8 +212,42 @@ def test_much_text_goes_to_the_columns_and_scores_once():
     assert rows(matcher, scanned(matcher, records)) == expected(numbered(map(parse_filter, filters)), events)
 
 
+def test_a_word_is_stemmed_once_for_each_language(monkeypatch):
+    matcher = opened("stem(t, 'english') has 'zebras'", "stem(t, 'dutch') has 'zebras' within 0 words of 'lopen'")
+    monkeypatch.setattr(stems, "version", lambda: "with an empty cache")
+    monkeypatch.setattr(stems, "stem", stem := Mock(wraps=stems.stem))
+    for text, count in (("zebras", 1), ("zebras lopen", 2), ("lopen zebras", 2)):
+        assert len(rows(matcher, scanned(matcher, [{"t": text}]))) == count
+    stemmed = Counter(word for (text, _), _ in stem.call_args_list for word in text.split())
+    assert stemmed == {"zebras": 2, "lopen": 2}
+
+
+@pytest.mark.parametrize("count", [3, 3000, 20_000], ids=["few", "colliding", "columns"])
+def test_stems_of_any_number_and_length_give_the_oracles_answers(count):
+    words = [f"{'a' * (n % 7 == 0) * (n % 71)}w{n}ings" for n in range(count)]
+    filters = [
+        f"stem(t, '{language}') has {test}"
+        for language in ("english", "german")
+        for test in (f"'{words[0]} {words[1]}'", f"'{words[-1]}' within 0 words of '{words[-2]}'", f"'{words[2][:-1]}'")
+    ]
+    records = [{"t": " ".join(words)}, *[{"t": ["", "w"]}] * 15, {"t": " ".join(reversed(words))}]
+    matcher, events = opened(*filters), [decode_event(json.dumps(record).encode()) for record in records]
+    wanted = expected(numbered(map(parse_filter, filters)), events)
+    assert len(wanted) >= 8
+    assert rows(matcher, scanned(matcher, records)) == rows(matcher, scanned(matcher, records)) == wanted
+
+
+def test_a_result_outside_of_all_ranges_gets_no_entry():
+    filters = [f"{name} * {c} + m between 5 and {c + 9}" for name in ("n", "to_number(t)") for c in range(2, 40)]
+    records = [{"n": n, "t": str(n), "m": 1} for n in (-5, 2, 1000)]
+    matcher, events = opened(*filters), [decode_event(json.dumps(record).encode()) for record in records]
+    wanted = expected(numbered(map(parse_filter, filters)), events)
+    assert rows(matcher, scanned(matcher, records)) == wanted
+    assert planned(matcher, scanned(matcher, records))[0].size[ENTRIES] <= len(wanted) + 4 * len(records)
+
+
 def test_a_formula_of_a_long_array_goes_to_the_columns():
-    """The kernel would search the whole event for ``m`` once for each value of ``n``."""
+    """The kernel would look up ``m`` once for each value of ``n``."""
     filters, records = ("n * m in (6, 8 ^2)",), [{"n": 3, "m": 2}, {"n": list(range(500)), "m": 2}]
     matcher, events = opened(*filters), [decode_event(json.dumps(record).encode()) for record in records]
     assert planned(matcher, scanned(matcher, records))[0].size[REQUESTS] > 0

@@ -45,6 +45,7 @@ from tocsin.index.engines.block.matcher import BlockMatcher
 from tocsin.index.engines.block.matching.chunks.spans import DEFAULT_WIDTHS
 from tocsin.index.engines.block.translation.formula_batches import MIN_SHARING
 from tocsin.index.engines.block.translation.side_indexes.comparisons import contains_any
+from tocsin.index.engines.block.translation.translator import MANY_TRUTHS
 from tocsin.index.engines.keywords.engine import KEYWORD_ENGINES
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.events.decoding.block_builder import BlockBuilder
@@ -63,7 +64,7 @@ from tocsin.index.updates.loading.loader import MIN_ROWS, Loader
 from tocsin.index.updates.loading.tables import join_tables
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder, encode_event_avro
-from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Expression, In, Range
 from tocsin.schemas.filters.parser import parse_filter
@@ -116,7 +117,7 @@ def _job_steps(engine: str, widths: Sequence[int]) -> list[Callable[[], None]]:
         return [stored, *small, _scan]
     top_k = [partial(_match_top_k, words) for words in widths]
     unshared = [partial(_match_unshared, words) for words in widths]
-    small += [partial(_with_index, _load_in_columns), _unfold_threshold, _match_formulas]
+    small += [partial(_with_index, _load_in_columns), _unfold_threshold, _match_formulas, _sift_truths]
     return [*top_k, stored, partial(_with_index, _match_sorted), *small, *unshared, _scan]
 
 
@@ -181,6 +182,13 @@ def _match_formulas() -> None:
     filters = [f"length(t) * {number} + b > 0 or b < field(b + {number})" for number in range(2, 2 + MIN_SHARING)]
     parts = BlockEngine().build([Subscription(text, parse_filter(text)) for text in filters])
     BlockEngine().open(parts).match(_block([{"t": ("x",), "b": (1,)}] * 2, 0))
+
+
+def _sift_truths() -> None:
+    """Match an element that satisfies many conditions."""
+    filters = [f"any a where (not b = {number})" for number in range(MANY_TRUTHS + 1)]
+    parts = BlockEngine().build([Subscription(text, parse_filter(text)) for text in filters])
+    BlockEngine().open(parts).match(EventBlock.from_events([decode_event(b'{"a": [{}, {}]}')]))
 
 
 def _decode_one() -> None:

@@ -15,6 +15,7 @@ import numpy as np
 from tocsin.index.contract.arrays import Bools, Float64s, Int32s, Int64s
 from tocsin.index.engines.block.matching.chunks.term_lookup import read_content
 from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, append_number
+from tocsin.index.engines.block.translation.entry_table import find_entries
 from tocsin.index.events import derived_numbers
 from tocsin.index.events.derived_numbers import CODES, LAST_BINARY, WHOLE, apply_binary, apply_unary
 from tocsin.index.events.encoding import DOUBLE, INTEGER
@@ -104,7 +105,7 @@ class Stack(NamedTuple):
 @kernel
 def append_result(formulas, first, stop, attribute, block, event, source, stack, translated):  # type: ignore[no-untyped-def]
     """Run a program, append the result if any, and return a status."""
-    status = run_formula(formulas, first, stop, block, translated.ordinal, event, source, stack)
+    status = run_formula(formulas, first, stop, block, translated.ordinal, translated.sort_order, event, source, stack)
     if status != FOUND:
         return status
     fits = append_number(attribute, np.int64(INTEGER if stack.is_whole[0] else DOUBLE), stack.integer[0], translated)
@@ -112,7 +113,7 @@ def append_result(formulas, first, stop, attribute, block, event, source, stack,
 
 
 @kernel
-def run_formula(formulas, first, stop, block, ordinal, event, source, stack):  # type: ignore[no-untyped-def]
+def run_formula(formulas, first, stop, block, ordinal, slots, event, source, stack):  # type: ignore[no-untyped-def]
     """Run a program on the term ``source`` of an event. Return `FOUND` with the result on the stack, or else a status.
 
     It declines a second operand with several values, numbers that are not finite, and results that may be inexact.
@@ -123,7 +124,7 @@ def run_formula(formulas, first, stop, block, ordinal, event, source, stack):  #
         if opcode == CONSTANT:
             is_whole, content = formulas.is_whole[k], formulas.operand[k]
         elif opcode < 0:
-            term = source if opcode == SOURCE else _find_number(block, event, formulas.operand[k], ordinal)
+            term = source if opcode == SOURCE else _find_number(block, ordinal, slots, event, formulas.operand[k])
             if term == _SEVERAL_NUMBERS or (term >= 0 and block.key_offsets[term] == block.key_offsets[term + 1]):
                 return np.int64(DECLINED)
             if term == _NO_NUMBER or not _is_number(block, term):
@@ -160,10 +161,11 @@ def _is_number(block, term):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _find_number(block, event, attribute, ordinal):  # type: ignore[no-untyped-def]
+def _find_number(block, ordinal, slots, event, attribute):  # type: ignore[no-untyped-def]
     """Return the term of an event's only number in an attribute, `_NO_NUMBER` or `_SEVERAL_NUMBERS`."""
     found = np.int64(_NO_NUMBER)
-    for term in block.term[block.offsets[event] : block.offsets[event + 1]]:
-        if ordinal[block.term_attribute[term]] == attribute and _is_number(block, term):
+    first, stop = find_entries(block, ordinal, slots, event, attribute)
+    for term in block.term[first:stop]:
+        if _is_number(block, term):
             found = np.int64(term if found == _NO_NUMBER else _SEVERAL_NUMBERS)
     return found

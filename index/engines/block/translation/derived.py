@@ -18,7 +18,7 @@ from tocsin.index.events.any_field import group_by_depth, with_fields
 from tocsin.index.events.column import Entries, Texts
 from tocsin.index.events.derivations import Family, families
 from tocsin.index.events.derived_columns import iter_columns
-from tocsin.index.events.derived_texts import COMPILED
+from tocsin.index.events.derived_texts import COMPILED, STEMS
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.one_event import MAX_ATTRIBUTES, read_values
@@ -148,7 +148,8 @@ def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int
     """Use the columns of the whole block if most events need them, because other segments can share those."""
     block.used_families.append((family,))
     if block.size == 1 and _add_few_values(family, ordinals, block, results):
-        if family.function in COMPILED:  # as columns would, so that the kernel need not decline the next such text
+        # As columns would, so that the kernel need not decline the next such text.
+        if family.function in COMPILED or family.function == STEMS:
             values = read_values(block, base_name(family.names[0])) or ()
             learn_characters("".join(value for value, _ in values if isinstance(value, str)))
         return

@@ -15,7 +15,9 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
 )
 from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, copy_term, log_derived
 from tocsin.index.engines.block.translation.arithmetic import append_result
+from tocsin.index.engines.block.translation.entry_table import find_entries
 from tocsin.index.engines.block.translation.fields import has_added_types, is_in_value, is_type_name
+from tocsin.index.engines.block.translation.inert_terms import is_inert
 from tocsin.index.engines.block.translation.pruning import MAX_KEY_BYTES, MAX_TERMS
 from tocsin.index.engines.block.translation.recipes import FIELDS, reads_fields
 from tocsin.index.engines.block.translation.string_tests import find_needle_hits, has_needle_groups
@@ -31,7 +33,7 @@ MAX_RESULTS = 1 << 12
 """Columns also compute a family of numeric functions with more results than this, once for each distinct value."""
 
 MAX_SEARCHED = 1 << 14
-"""For each value of its source, a program searches the event for its other operands. This bounds the repeated work."""
+"""A bound on an event's entries times the values of a program's source. Each value reads the other operands again."""
 
 _DOT = ord(".")
 
@@ -81,7 +83,10 @@ def _derive_event(tables, scratch, source, block, event, translated):  # type: i
     is_shared = of_fields or recipes.steps[recipes.start[source]] != 0
     name_start = block.name_offsets
     omits_types, searched = of_fields and has_added_types(block, event), np.int64(0)
-    for entry in range(block.offsets[event], block.offsets[event + 1]):
+    low, high = block.offsets[event], block.offsets[event + 1]
+    if not is_shared:
+        low, high = find_entries(block, translated.ordinal, translated.sort_order, event, recipes.base[source])
+    for entry in range(low, high):
         term = np.int64(block.term[entry])
         name = block.term_attribute[term]
         if not of_fields and translated.ordinal[name] != recipes.base[source]:
@@ -146,7 +151,7 @@ def _follow_recipes(tables, scratch, source, block, event, term, translated):  #
             copy_term(attribute, block.keys, block.key_offsets, term, translated)
         elif length and block.keys[start] == TEXT_KIND:
             stop = copy_bytes(block.keys, start, start + length, translated.keys, size[KEY_BYTES])
-            status = append_texts(tables, attribute, steps, size[KEY_BYTES] + KIND_BYTES, stop, translated)
+            status = append_texts(tables, scratch, attribute, steps, size[KEY_BYTES] + KIND_BYTES, stop, translated)
         if status != DONE:
             return status
         if size[TERMS] > first and not _test_results(tables, scratch, attribute, first, translated):
@@ -171,9 +176,7 @@ def _test_results(tables, scratch, attribute, first, translated):  # type: ignor
         size[TERMS] = first
     for term in range(first, size[TERMS]):
         translated.needs_patterns[term] = has_patterns
-        has_tests = has_patterns or translated.hit_start[term] < translated.hit_stop[term]
-        has_cell = translated.axis[term] >= 0 or translated.term_axis[term] >= 0
-        if not (has_tests or has_cell or translated.term_row[term] or translated.exists_row[term]):
+        if is_inert(tables.cell_bounds, term, translated):
             translated.attribute[term] = -1
     while size[TERMS] > first and translated.attribute[size[TERMS] - 1] < 0:
         size[TERMS] -= 1

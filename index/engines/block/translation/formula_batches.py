@@ -14,6 +14,7 @@ import numpy as np
 from tocsin.index.contract.arrays import Bools, Float64s, Int32s, Int64s
 from tocsin.index.engines.block.translation.appending import DECLINED
 from tocsin.index.engines.block.translation.arithmetic import FOUND, Instruction, inputs_of, run_formula, split_formula
+from tocsin.index.engines.block.translation.entry_table import find_entries
 from tocsin.index.engines.block.translation.formula_table import MAX_STEPS, FormulaTable
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Results
 from tocsin.index.events.column import Entries
@@ -127,17 +128,15 @@ class FormulaBatches:
 
 
 @kernel
-def _run_requests(formulas, start, block, ordinal, stack, event, formula, found):  # type: ignore[no-untyped-def]
+def _run_requests(formulas, start, block, ordinal, slots, stack, event, formula, found):  # type: ignore[no-untyped-def]
     """Run each ``formula`` on the source values of its ``event`` (both int64); return the space that is needed."""
     count = np.int64(0)
     for request in range(len(event)):
         own, first, stop = event[request], start[formula[request]], start[formula[request] + 1]
         begin, steps = count, np.int64(0)
-        for entry in range(block.offsets[own], block.offsets[own + 1]):
-            term = np.int64(block.term[entry])
-            if ordinal[block.term_attribute[term]] != formulas.operand[first]:
-                continue
-            status = run_formula(formulas, first, stop, block, ordinal, own, term, stack)
+        low, high = find_entries(block, ordinal, slots, own, formulas.operand[first])
+        for entry in range(low, high):
+            status = run_formula(formulas, first, stop, block, ordinal, slots, own, np.int64(block.term[entry]), stack)
             if status == DECLINED or steps > MAX_STEPS:
                 found.is_declined[request], count = True, begin
                 break

@@ -8,6 +8,7 @@ import numpy as np
 
 from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.block.translation.arithmetic import Formulas, Instruction, Stack, inputs_of
+from tocsin.index.engines.block.translation.entry_table import SLOTS_PER_ENTRY, fill_slots
 from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.derivations import families
 from tocsin.index.events.derived_block import extend_block
@@ -16,7 +17,7 @@ from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.schemas.semantics.logic.attribute_names import parse_derivation
 
 MAX_STEPS = 1 << 12
-"""A program searches its event for each operand. With more steps than this, as for long arrays, columns are faster."""
+"""A bound on an event's entries times a program's runs for it. Beyond it, as for long arrays, columns are faster."""
 
 
 class FormulaTable:
@@ -35,8 +36,12 @@ class FormulaTable:
         self._start = starts_of(map(len, programs), len(programs))
         self.derived = {name for name in self._ordinal if parse_derivation(name) is not None}
 
-    def bind(self, block: EventBlock, derived: Collection[str]) -> tuple[Formulas, Int64s, BlockArrays, Int32s, Stack]:
-        """Return a kernel's arguments: the programs, their offsets, the block, its names' ordinals, and a stack."""
+    def bind(
+        self, block: EventBlock, derived: Collection[str]
+    ) -> tuple[Formulas, Int64s, BlockArrays, Int32s, Int32s, Stack]:
+        """Return a kernel's arguments: the programs, their offsets, the block, its ordinals and slots, and a stack."""
         block = extend_block(block, families(derived)) if derived else block
         ordinal = np.array([self._ordinal.get(name, -1) for name in block.attributes], np.int32)
-        return self._formulas, self._start, block.arrays, ordinal, Stack.allocate()
+        slots = np.empty(SLOTS_PER_ENTRY * len(block.term), np.int32)
+        fill_slots(block.arrays, block.size, ordinal, slots)
+        return self._formulas, self._start, block.arrays, ordinal, slots, Stack.allocate()

@@ -47,6 +47,9 @@ CHEAP, OPAQUE = -1, -2
 MAX_GUARDS = 256
 """If an evaluator has more guards under one key, the key alone stands for them. Testing all would cost too much."""
 
+MAX_ROW_GUARDS = 8
+"""A predicate with more guards than this counts as unguarded."""
+
 MAX_WORDS = 64
 """A guard leaves out the conjuncts that would make it longer than this."""
 
@@ -147,6 +150,19 @@ def derive_guards(
     return Guards(
         is_unguarded, key_start, runs.astype(np.int32), run_start, begin[order], end[order], kept, first_in, first_range
     )
+
+
+def derive_row_guards(rows: PredicateArrays, postings: PostingArrays, scores: ScoreArrays, owner: Int32s) -> Guards:
+    """Return guards without keys, whose runs are numbered by predicate. ``owner`` has its own id for a guarded one."""
+    first_in, first_range, _, _ = PredicateOffsets.of(rows, postings)
+    found = _find_guards(postings, scores, owner, first_in, np.zeros(len(owner), np.bool_), lists_postings=False)
+    row = found.key[: found.size[0]]
+    counts = np.bincount(row, minlength=first_in)
+    counts[counts > MAX_ROW_GUARDS] = 0
+    order = np.argsort(row, kind="stable")
+    order = order[counts[row[order]] > 0]
+    guards = NO_GUARDS._replace(run_start=starts_of(counts, first_in), first_in=first_in, first_range=first_range)
+    return guards._replace(begin=found.begin[order], end=found.end[order], words=found.words)
 
 
 def list_first_members(rows: PredicateArrays) -> Int32s:
@@ -308,7 +324,7 @@ def apply_guards(tables, scratch, translated, first, stop, count):  # type: igno
             evaluator = guards.run_evaluator[run]
             is_new = state[evaluator] < called
             is_open = state[evaluator] == called or (is_new and tables.is_untriggered[evaluator])
-            if is_open and _run_holds(guards, run, tables.rows, facts, terms, translated):
+            if is_open and run_holds(guards, run, tables.rows, facts, terms, translated):
                 if is_new:
                     scratch.called[count] = evaluator
                     count += 1
@@ -326,7 +342,7 @@ def is_needed(guards, evaluator, rows, facts, terms, translated):  # type: ignor
             facts.is_set[key], stop = _VISITED, guards.key_start[key + 1]
             run = lower_bound(guards.run_evaluator, guards.key_start[key], stop, evaluator)
             is_listed = run < stop and guards.run_evaluator[run] == evaluator
-            if is_listed and _run_holds(guards, np.int64(run), rows, facts, terms, translated):
+            if is_listed and run_holds(guards, np.int64(run), rows, facts, terms, translated):
                 return True
     return False
 
@@ -342,7 +358,8 @@ def _find_key(i, facts, terms, translated):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _run_holds(guards, run, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+def run_holds(guards, run, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+    """Return whether one of a run's guards holds for the event whose ``terms`` have been noted."""
     for guard in range(guards.run_start[run], guards.run_start[run + 1]):
         if _holds(guards, guard, rows, facts, terms, translated):
             return True

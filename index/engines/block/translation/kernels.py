@@ -28,6 +28,7 @@ from tocsin.index.engines.block.translation.appending import (
 from tocsin.index.engines.block.translation.counts import read_count, tally_items
 from tocsin.index.engines.block.translation.first_search import search_entries
 from tocsin.index.engines.block.translation.guards import apply_guards
+from tocsin.index.engines.block.translation.inert_terms import is_inert
 from tocsin.index.engines.block.translation.relevance import drop_irrelevant
 from tocsin.index.engines.block.translation.stamps import (
     CALLED,
@@ -70,13 +71,13 @@ def translate_block(tables, scratch, block, has_nodes, has_fields, translated): 
     if not (fits & reserve(translated, ENTRIES, block.offsets[events] + nodes)):
         return FULL
     size[EVENTS] = events
-    if not _add_block_terms(tables, block, translated):
+    if not _add_block_terms(tables, scratch, block, translated):
         return FULL
     look_up_terms(tables.terms, translated, 0, size[TERMS])
     has_needs = len(scratch.state) > 0 or tables.has_soles
     has_needles = len(tables.strings.needles.entry) > 0
     for event in range(events):
-        first = size[ENTRIES]
+        first = translated.offsets[event] = size[ENTRIES]
         if not _add_entries(scratch, block, event, translated):
             return FULL
         scratch.clock[0] += STATES
@@ -84,6 +85,7 @@ def translate_block(tables, scratch, block, has_nodes, has_fields, translated): 
             return FULL
         if has_needs and not _find_needs(tables, scratch, block, has_nodes, event, first, translated):
             return FULL
+    translated.offsets[events] = size[ENTRIES]
     if size[REQUESTS] and not serve_requests(tables, scratch, block, has_nodes, has_fields, translated):
         return FULL
     if size[REQUESTS]:
@@ -113,7 +115,7 @@ def complete_block(tables, scratch, is_last, translated):  # type: ignore[no-unt
 
 
 @kernel
-def _add_block_terms(tables, block, translated):  # type: ignore[no-untyped-def]
+def _add_block_terms(tables, scratch, block, translated):  # type: ignore[no-untyped-def]
     """Add the block's terms under their own numbers, and then their variants."""
     ordinal, terms, names = translated.ordinal, block.counts[_BLOCK_TERMS], tables.names
     for name in range(block.counts[_BLOCK_NAMES]):
@@ -136,7 +138,7 @@ def _add_block_terms(tables, block, translated):  # type: ignore[no-untyped-def]
         if start < stop and translated.keys[start] == TEXT_KIND:
             for variant in range(tables.variant_start[attribute], tables.variant_start[attribute + 1]):
                 target, steps = np.int64(tables.variant_attribute[variant]), np.int64(tables.variant_steps[variant])
-                if append_texts(tables, target, steps, start + KIND_BYTES, stop, translated) != DONE:
+                if append_texts(tables, scratch, target, steps, start + KIND_BYTES, stop, translated) != DONE:
                     return False
     translated.first_variant[terms] = translated.size[TERMS]
     return True
@@ -304,7 +306,7 @@ def add_values(tables, scratch, attribute, keys, offsets, event, place, weight, 
                 return False
     look_up_terms(tables.terms, translated, first, size[TERMS])
     for entry in range(len(event)):
-        if attribute[place[entry]] >= 0:
+        if attribute[place[entry]] >= 0 and not is_inert(tables.cell_bounds, first + place[entry], translated):
             log_entry(event[entry], first + place[entry], weight[entry], translated)
     return True
 

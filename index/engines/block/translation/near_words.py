@@ -25,7 +25,8 @@ from tocsin.index.engines.block.translation.side_indexes.proximity import (
     list_words,
     sort_words,
 )
-from tocsin.index.engines.block.translation.text_steps import apply_steps
+from tocsin.index.engines.block.translation.stemming import stem_words
+from tocsin.index.engines.block.translation.text_steps import STEM, apply_steps
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
@@ -45,13 +46,14 @@ class NearTables(NamedTuple):
 
     Attributes
     ----------
-    base, steps
-        int32 [attributes]: the recipe of each attribute of joined words.
+    ordinal, base, steps
+        int32 [attributes]: the ordinal and the recipe of each attribute of joined words.
     head, listed, widths
         int64 and int32: each `_head` in ascending order, and its predicate. ``widths`` has a bit for each width in use.
     """
 
     predicates: Predicates
+    ordinal: Int32s
     base: Int32s
     steps: Int32s
     head: Int64s
@@ -77,6 +79,7 @@ class NearTables(NamedTuple):
         chosen = chosen[np.argsort(head[chosen], kind="stable")]
         return cls(
             predicates,
+            np.array([ordinal[recipe.name] for recipe in recipes], np.int32),
             np.array([base_ordinal(recipe, ordinal) for recipe in recipes], np.int32),
             np.array([recipe.steps for recipe in recipes], np.int32),
             head[chosen],
@@ -130,7 +133,7 @@ def add_near_truths(tables, scratch, block, has_fields, events, translated):  # 
             start, stop = block.key_offsets[term], block.key_offsets[term + 1]
             for attribute in range(len(near.base) if start < stop and block.keys[start] == TEXT_KIND else 0):
                 if _is_read(near.base[attribute], omits_types, block, term, translated):
-                    joined = _join_words(tables, np.int64(near.steps[attribute]), block.keys, start, stop, translated)
+                    joined = _join_words(tables, scratch, attribute, block.keys, start, stop, translated)
                     if joined[1] >= 0:
                         budget = _test_string(near, scratch, attribute, joined, event, first, budget, translated)
                     if min(joined[1], budget) < 0:
@@ -150,12 +153,16 @@ def _is_read(base, omits_types, block, term, translated):  # type: ignore[no-unt
 
 
 @inlined
-def _join_words(tables, steps, keys, start, stop, translated):  # type: ignore[no-untyped-def]
-    """Apply the steps to a key of the block, in the spare space. Return what `apply_steps` does."""
-    to = translated.size[KEY_BYTES]
+def _join_words(tables, scratch, attribute, keys, start, stop, translated):  # type: ignore[no-untyped-def]
+    """Apply an attribute's steps to a key of the block, in the spare space. Return what `apply_steps` does."""
+    to, steps = translated.size[KEY_BYTES], np.int64(tables.near.steps[attribute])
     if not reserve(translated, KEY_BYTES, stop - start):
         return to, np.int64(NO_SPACE)
-    return apply_steps(tables, steps, to + KIND_BYTES, copy_bytes(keys, start, stop, translated.keys, to), translated)
+    stop = copy_bytes(keys, start, stop, translated.keys, to)
+    start, stop = apply_steps(tables, steps, to + KIND_BYTES, stop, translated)
+    if steps & STEM and stop >= 0:
+        return stem_words(scratch.stems, np.int64(tables.near.ordinal[attribute]), start, stop, translated)
+    return start, stop
 
 
 @inlined

@@ -13,7 +13,7 @@ import numpy as np
 
 from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.block.translation.arithmetic import Formulas, Instruction, compile_formula
-from tocsin.index.engines.block.translation.text_steps import VARIANT_STEPS, compile_steps
+from tocsin.index.engines.block.translation.text_steps import VARIANT_STEPS, compile_steps, find_language
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import Dictionary, DictionaryArrays
 from tocsin.index.primitives.columns.value_rows import value_rows
@@ -28,12 +28,13 @@ EVERY_FIELD = -1
 
 
 class Recipe(NamedTuple):
-    """The canonical names of an attribute and of its base, and its steps or else its program."""
+    """The canonical names of an attribute and of its base, its steps or else its program, and its stems' language."""
 
     name: str
     base: str
     steps: int
     program: Sequence[Instruction] = ()
+    language: str | None = None
 
 
 def compile_recipe(name: str) -> Recipe | None:
@@ -42,7 +43,7 @@ def compile_recipe(name: str) -> Recipe | None:
     if derivation.base.startswith("\0") and fields_prefix(derivation.base) is None:
         return None
     if (steps := compile_steps(derivation.steps)) is not None:
-        return Recipe(name, derivation.base, steps)
+        return Recipe(name, derivation.base, steps, language=find_language(derivation.steps))
     program = compile_formula(derivation)
     return None if program is None else Recipe(name, derivation.base, 0, program)
 

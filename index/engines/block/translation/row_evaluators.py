@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+
 import numpy as np
 
 from tocsin.index.contract.arrays import Int32s, load_group, read_only
@@ -13,6 +15,7 @@ from tocsin.index.engines.block.translation.guards import (
     OPAQUE,
     Guards,
     derive_guards,
+    derive_row_guards,
     list_first_members,
 )
 
@@ -48,3 +51,12 @@ def guard_needles(parts: Parts, row_evaluator: Int32s, first_needle: int, sole_r
     owner[first_needle:first_in] = np.where(owner[first_needle:first_in] == CHEAP, attribute, OPAQUE)
     owner[first_in : first_in + len(members)] = owner[members]
     return derive_guards(rows, postings, load_group(ScoreArrays, parts), owner, int(attribute[-1]) + 1)
+
+
+def guard_truths(parts: Parts, row_evaluator: Int32s, decided: Iterable[Sequence[int] | Int32s]) -> Guards:
+    """Return `SegmentTables.truth_guards`, given the predicates that each evaluator has ``decided``."""
+    owner = np.where(row_evaluator == CHEAP, CHEAP, OPAQUE).astype(np.int32)
+    for own in decided:
+        owner[np.asarray(own, np.int64)] = own
+    rows, postings = load_group(PredicateArrays, parts), load_group(PostingArrays, parts)
+    return derive_row_guards(rows, postings, load_group(ScoreArrays, parts), owner)

@@ -18,6 +18,7 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
 from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, add_truth
 from tocsin.index.engines.block.translation.compared_values import add_comparisons
 from tocsin.index.engines.block.translation.deriving import derive_values
+from tocsin.index.engines.block.translation.entry_table import fill_slots
 from tocsin.index.engines.block.translation.near_words import add_near_truths
 from tocsin.index.engines.block.translation.recipes import NO_SOURCE, reads_fields
 from tocsin.index.engines.block.translation.side_indexes.points import COORDINATES, NO_POINT, find_names, read_point
@@ -32,6 +33,8 @@ def serve_requests(tables, scratch, block, has_nodes, has_fields, translated):  
     """Serve what can be served, and remove those requests. Return whether there was space."""
     size, evaluators, stop = translated.size, translated.request_evaluator, scratch.request_stop
     count, first = size[REQUESTS], np.int64(0)
+    if len(tables.recipes.formulas.opcode):  # nothing is sorted before the block is translated
+        fill_slots(block, size[EVENTS], translated.ordinal, translated.sort_order)
     for evaluator in scratch.called[: _group_requests(scratch, translated)]:
         events, status = translated.request_order[first : stop[evaluator]], np.int64(DECLINED)
         source, first = tables.recipes.source[evaluator], np.int64(stop[evaluator])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -27,14 +28,21 @@ from tocsin.index.engines.block.translation.derived import ComputedFamilies, Der
 from tocsin.index.engines.block.translation.documents import DocumentTests
 from tocsin.index.engines.block.translation.facts import Facts
 from tocsin.index.engines.block.translation.guards import CHEAP, Guards, derive_guards
+from tocsin.index.engines.block.translation.inert_terms import NO_CELL_BOUNDS, CellBounds
 from tocsin.index.engines.block.translation.near_words import NearScratch, NearTables, no_near_tables
-from tocsin.index.engines.block.translation.recipes import Recipes
+from tocsin.index.engines.block.translation.recipes import Recipes, text_recipe
 from tocsin.index.engines.block.translation.relevance import Mentions
-from tocsin.index.engines.block.translation.row_evaluators import evaluators_of_rows, guard_needles, number_patterns
+from tocsin.index.engines.block.translation.row_evaluators import (
+    evaluators_of_rows,
+    guard_needles,
+    guard_truths,
+    number_patterns,
+)
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator
 from tocsin.index.engines.block.translation.side_indexes.lookup import SideIndexes
 from tocsin.index.engines.block.translation.side_indexes.shapes import Shapes, no_shapes
 from tocsin.index.engines.block.translation.stamps import EVERY_EVENT, FIRST_ARRAY, UNKNOWN_STRUCTURE
+from tocsin.index.engines.block.translation.stemming import StemCache
 from tocsin.index.engines.block.translation.string_tests import StringTables, StringTests
 from tocsin.index.engines.block.translation.text_steps import FOLD, LOWER
 from tocsin.index.events.projection import Projection
@@ -116,6 +124,7 @@ class Tables(NamedTuple):
     guards: Guards
     needle_guards: Guards
     rows: PredicateArrays
+    cell_bounds: CellBounds
     strings: StringTables
     recipes: Recipes
     shapes_evaluator: int
@@ -172,6 +181,7 @@ class TranslationScratch(NamedTuple):
     stack: Stack
     near: NearScratch
     confirm: Callback
+    stems: StemCache
     spans: Int64s
     request_stop: Int32s
     shape_rows: Int32s
@@ -179,7 +189,7 @@ class TranslationScratch(NamedTuple):
     verdicts: Int64s
 
     @classmethod
-    def of(cls, tables: Tables, confirm: Callback) -> TranslationScratch:
+    def of(cls, tables: Tables, confirm: Callback, stems: StemCache) -> TranslationScratch:
         """Allocate the scratch space for a segment."""
         attributes, evaluators, strings = len(tables.null_row), len(tables.guards.is_unguarded), tables.strings
         tests = len(strings.patterns.is_wildcard) + len(strings.needles.offsets) - 1
@@ -196,6 +206,7 @@ class TranslationScratch(NamedTuple):
             Stack.allocate(),
             NearScratch.of(tables.near),
             confirm,
+            stems,
             np.zeros((len(tables.comparisons.start), SPAN_COLUMNS), np.int64),
             *(np.empty(size, np.int32) for size in (evaluators, len(tables.shapes.arrays.row), tables.match_depth)),  # type: ignore[arg-type]
             np.zeros(len(tables.mentions.start), np.int64),
@@ -220,6 +231,8 @@ class SegmentTables:
         The prefixes that recipes read, and the numbers of their evaluators.
     reads_documents
         Whether a block with this projection can be matched only if it also has its events.
+    languages
+        The language of each attribute that a kernel stems, by ordinal.
     has_derived
         Whether an event's terms can be out of the order of its attributes.
     """
@@ -238,20 +251,23 @@ class SegmentTables:
         triggers = [name for evaluator in self.evaluators for name in evaluator.triggers or ()]
         soles = {path: attribute for attribute, name in enumerate(names) if (path := sole_path(name)) is not None}
         recipes = [recipe for own in derived.recipes.values() for recipe in own]
-        computed = [*(recipe.name for recipe in recipes), *(side.plan.texts if side else ())]
+        searched = side.plan.texts if side else []
+        computed = [*(recipe.name for recipe in recipes), *searched]
         self.prefixes = frozenset(prefix for name in computed if (prefix := fields_prefix(name)) is not None)
         comparisons = side.comparisons if side else []
         compared = [recipe for left, _, right, _ in comparisons for recipe in (left, right)]
         inputs = [
             *(recipe.base for recipe in compared),
-            *(base_name(name) for name in (side.plan.texts if side else ())),
+            *map(base_name, searched),
             *derived.counted.values(),
             *(name for one in recipes if one.program for name in input_names(one.name)),
         ]
-        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects, *soles, *inputs]))
+        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects, *soles, *inputs, *searched]))
         ordinal = {name: place for place, name in enumerate(every)}
         if len(every) > len(names):
             dictionary = Dictionary.build(np.zeros(len(every), np.int32), value_rows(every))
+        of_texts = (*recipes, *filter(None, map(text_recipe, searched)))
+        self.languages = {ordinal[one.name]: one.language for one in of_texts if one.language}
 
         owner = np.full(len(every) + 1, CHEAP, np.int32)  # the last is for predicates without an attribute
         for number, evaluator in enumerate(self.evaluators):
@@ -283,7 +299,7 @@ class SegmentTables:
         leader = [leaders.setdefault(evaluator.run, number) for number, evaluator in enumerate(self.evaluators)]
         steps = [*variant_steps.tolist(), *(recipe.steps for recipe in (*recipes, *compared))]
         shapes, near = (side.shapes, side.near) if side else (None, None)
-        near_tables = NearTables.of(near.predicates, side.plan.texts, ordinal) if side and near else no_near_tables()
+        near_tables = NearTables.of(near.predicates, searched, ordinal) if near else no_near_tables()
         self.tables = prepared(
             Tables(
                 dictionary.held,
@@ -309,6 +325,7 @@ class SegmentTables:
                 guards,
                 guard_needles(parts, row_evaluator, self.strings.tables.first_needle, sole_row),
                 rows,
+                CellBounds.of(rows) if derived.evaluators else NO_CELL_BOUNDS,
                 self.strings.tables,
                 Recipes.of(derived.recipes, count, ordinal),
                 leaders[shapes.evaluators[0].run] if shapes else -1,
@@ -322,6 +339,8 @@ class SegmentTables:
                 Sizes(*parts["sizes"].tolist()).match_depth,
             )
         )
+        self._parts = parts
+        self._row_evaluator = row_evaluator if side else None
         self.families = ComputedFamilies(derived, self.tables.was_served)
         plain = {name for name in names if parse_derivation(name) is None and fields_prefix(name) is None}
         plain -= {names[attribute] for attribute in soles.values()}
@@ -334,6 +353,12 @@ class SegmentTables:
         )
         has_unscanned_paths = self.projection.paths != self.projection.scanned_paths
         self.reads_documents = has_unscanned_paths or any(evaluator.reads_documents for evaluator in self.evaluators)
+
+    @cached_property
+    def truth_guards(self) -> Guards:
+        """The guards of each record predicate. Few segments ever need them."""
+        assert self._row_evaluator is not None
+        return prepared(guard_truths(self._parts, self._row_evaluator, [one.rows for one in self.evaluators]))
 
     @property
     def may_widen(self) -> bool:

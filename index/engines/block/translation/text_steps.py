@@ -8,6 +8,8 @@ import numpy as np
 
 from tocsin.index.engines.block.matching.chunks.translated_block import KEY_BYTES, TERMS, reserve
 from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, append_term
+from tocsin.index.engines.block.translation.stemming import stem_words
+from tocsin.index.events.derived_texts import STEMS
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.case_maps import MAX_GROWTH, map_case, reverse_text
 from tocsin.index.primitives.text.division import divide_text
@@ -16,7 +18,7 @@ from tocsin.index.primitives.text.tokeniser import NEEDS_REFERENCE, join_text, p
 from tocsin.schemas.functions.words import SEPARATOR
 from tocsin.schemas.semantics.logic.attribute_names import Step
 
-LOWER, FOLD, REVERSE, UNACCENT, PREPARE, JOIN, DIVIDE, SIGNS, SPLIT, EMPTY = (1 << bit for bit in range(10))
+LOWER, FOLD, REVERSE, UNACCENT, PREPARE, JOIN, DIVIDE, SIGNS, STEM, SPLIT, EMPTY = (1 << bit for bit in range(11))
 """The steps, in the order in which they are applied. `SIGNS` modifies `JOIN`, and `SPLIT` makes each word a value."""
 
 VARIANT_STEPS = LOWER | FOLD | REVERSE
@@ -43,6 +45,9 @@ def compile_steps(functions: Sequence[Step]) -> int | None:
     """Return the steps that apply the functions, or None if there are no such steps."""
     steps = 0
     for function in functions:
+        if function.function == STEMS and steps & JOIN and not steps & STEM:  # it commutes with `SPLIT`
+            steps |= STEM
+            continue
         more = _STEPS.get(function, 0)
         if more & -more <= steps or steps & JOIN:
             return None
@@ -50,10 +55,17 @@ def compile_steps(functions: Sequence[Step]) -> int | None:
     return steps
 
 
+def find_language(functions: Sequence[Step]) -> str | None:
+    """Return the language of the functions' step `STEM`, if they have one."""
+    return next((str(one.args[0]) for one in functions if one.function == STEMS), None)
+
+
 @kernel
-def append_texts(tables, attribute, steps, start, stop, translated):  # type: ignore[no-untyped-def]
+def append_texts(tables, scratch, attribute, steps, start, stop, translated):  # type: ignore[no-untyped-def]
     """Append the terms that the steps make of the string ``translated.keys[start:stop]``. Return a status."""
     start, stop = apply_steps(tables, steps, start, start if steps & EMPTY else stop, translated)
+    if steps & STEM and stop >= 0:
+        start, stop = stem_words(scratch.stems, attribute, start, stop, translated)
     if stop < 0:
         return stop
     keys = translated.keys

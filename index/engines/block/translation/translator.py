@@ -21,7 +21,9 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
 from tocsin.index.engines.block.translation import kernels
 from tocsin.index.engines.block.translation.pruning import needs_pruning, prune_values
 from tocsin.index.engines.block.translation.side_indexes import truths
+from tocsin.index.engines.block.translation.sifting import sift_truths
 from tocsin.index.engines.block.translation.stamps import STATES
+from tocsin.index.engines.block.translation.stemming import Stemmer
 from tocsin.index.engines.block.translation.string_tests import StringTests
 from tocsin.index.engines.block.translation.tables import SegmentTables, TranslationScratch
 from tocsin.index.events.block_arrays import BlockArrays
@@ -40,6 +42,9 @@ _RESCAN_COST, _RESCAN_EVENT_COST, _MIN_RESCAN_COST = 128, 4, 1024
 The unit is the extra work of decoding all fields of one event at once.
 """
 
+MANY_TRUTHS = 64
+"""With more true predicates than this for each event, those whose guards fail are dropped."""
+
 
 class Coverage(Protocol):
     """What a block has besides the projected attributes."""
@@ -56,10 +61,10 @@ class Coverage(Protocol):
 class Translator:
     """Translates blocks for one segment. One thread may use it at a time, with the same slots in every call."""
 
-    def __init__(self, segment: SegmentTables) -> None:
+    def __init__(self, segment: SegmentTables, stemmer: Stemmer) -> None:
         self._segment, self._tables, self._paths = segment, segment.tables, segment.projection.paths
-        self._confirmer = _Confirmer(segment.strings)
-        self._scratch = prepared(TranslationScratch.of(segment.tables, callback_of(self._confirmer)))
+        self._confirmer, stems = _Confirmer(segment.strings), stemmer.open_cache(segment.languages)
+        self._scratch = prepared(TranslationScratch.of(segment.tables, callback_of(self._confirmer), stems))
         self._confirmer.row_hit = self._scratch.row_entry
         self._bound: tuple[object, Call] | None = None
         self._rescan_cost = 0
@@ -159,9 +164,12 @@ class _Results:
     """See `tocsin.index.engines.block.translation.side_indexes.evaluator.Results`."""
 
     def __init__(self, segment: SegmentTables, scratch: TranslationScratch, translation: Translation) -> None:
-        self._tables, self._scratch, self._translation, self._truths = segment.tables, scratch, translation, 0
+        self._segment, self._tables, self._scratch = segment, segment.tables, scratch
+        self._translation, self._truths = translation, 0
 
     def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
+        if len(rows) > MANY_TRUTHS * len(event):
+            start, rows = self._sift(event, start, rows)
         size = self._translation.block.size
         before = size.item(TERMS)
         while not kernels.add_truths(self._scratch, event, start, rows, self._translation.block):
@@ -179,6 +187,12 @@ class _Results:
         if size.item(EVENTS) == 1 and needs_pruning(self._translation.block):
             self.decide_patterns(is_last=False)
             prune_values(self._translation.block, first_term, first_entry)
+
+    def _sift(self, event: Int32s, start: Int64s, rows: Int32s) -> tuple[Int64s, Int32s]:
+        kept_start, kept = np.empty_like(start), np.empty_like(rows)
+        arguments = self._segment.truth_guards, self._tables.rows, self._scratch.facts, self._translation.block
+        sift_truths(*arguments, event, start, rows, kept_start, kept)
+        return kept_start, kept[: kept_start[len(event)]]
 
     def decide_patterns(self, is_last: bool) -> None:
         """Call `kernels.complete_block` until it has enough space."""

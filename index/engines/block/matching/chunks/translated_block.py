@@ -54,7 +54,8 @@ class TranslatedBlock(NamedTuple):
     log_event, log_term, log_weight
         The entries in the order in which they were added.
     offsets, term, weight
-        The same entries by event, as in an event block.
+        The same entries by event, as in an event block. Until they are grouped, ``offsets`` has the part of the log
+        that the first phase has written for each event.
     hit_term, hit_row
         The pairs of a term and a string predicate that it satisfies, in the order in which they were found.
     test_start, test_row
@@ -64,7 +65,8 @@ class TranslatedBlock(NamedTuple):
     request_event, request_evaluator, request_order
         The events that need an evaluator which Python calls; and scratch space for grouping them.
     sort_key, sort_event, sort_order, sort_spare
-        Scratch space for sorting the entries of a chunk.
+        Scratch space for sorting the entries of a chunk. During translation, ``sort_order`` has the slots of
+        `tocsin.index.engines.block.translation.entry_table`.
     """
 
     size: Int64s

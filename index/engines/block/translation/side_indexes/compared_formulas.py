@@ -11,6 +11,7 @@ import numpy as np
 
 from tocsin.index.engines.block.translation.appending import DECLINED
 from tocsin.index.engines.block.translation.arithmetic import FOUND, Instruction, run_formula, split_formula
+from tocsin.index.engines.block.translation.entry_table import find_entries
 from tocsin.index.engines.block.translation.formula_table import MAX_STEPS, FormulaTable
 from tocsin.index.engines.block.translation.side_indexes.truths import MAX_PAIRS, Truths
 from tocsin.index.events.event_block import EventBlock
@@ -63,34 +64,32 @@ class ComparedFormulas:
 
 
 @kernel
-def _compare_events(formulas, start, block, ordinal, stack, orders, first, holds, is_declined):  # type: ignore[no-untyped-def]
+def _compare_events(formulas, start, block, ordinal, slots, stack, orders, first, holds, is_declined):  # type: ignore[no-untyped-def]
     """Fill ``holds`` (bool [events, comparisons]) for the events from ``first`` on. Each has two programs."""
     for event in range(first, first + len(holds)):
         for i in range(len(orders)):
             if not is_declined[i]:
-                found = _find_orders(formulas, start[2 * i : 2 * i + 3], block, ordinal, np.int64(event), stack)
+                found = _find_orders(formulas, start[2 * i : 2 * i + 3], block, ordinal, slots, np.int64(event), stack)
                 is_declined[i], holds[event - first, i] = found < 0, found > 0 and found & orders[i] != 0
 
 
 @inlined
-def _find_orders(formulas, start, block, ordinal, event, stack):  # type: ignore[no-untyped-def]
+def _find_orders(formulas, start, block, ordinal, slots, event, stack):  # type: ignore[no-untyped-def]
     """Return the bits of the orders in which an event's pairs of results stand, or `DECLINED`."""
-    terms, orders, steps = block.term[block.offsets[event] : block.offsets[event + 1]], np.int64(0), 0
-    for left in terms:
-        if ordinal[block.term_attribute[left]] != formulas.operand[start[0]]:
-            continue
-        status = run_formula(formulas, start[0], start[1], block, ordinal, event, np.int64(left), stack)
+    entries, orders, steps = block.offsets[event + 1] - block.offsets[event], np.int64(0), 0
+    left_first, left_stop = find_entries(block, ordinal, slots, event, formulas.operand[start[0]])
+    right_first, right_stop = find_entries(block, ordinal, slots, event, formulas.operand[start[1]])
+    for left in block.term[left_first:left_stop]:
+        status = run_formula(formulas, start[0], start[1], block, ordinal, slots, event, np.int64(left), stack)
         if status == DECLINED or steps > MAX_STEPS:
             return np.int64(DECLINED)
-        steps += len(terms)
+        steps += entries
         is_whole, integer, double = stack.is_whole[0], stack.integer[0], stack.double[0]
-        for right in terms[: len(terms) if status == FOUND else 0]:
-            if ordinal[block.term_attribute[right]] != formulas.operand[start[1]]:
-                continue
-            status = run_formula(formulas, start[1], start[2], block, ordinal, event, np.int64(right), stack)
+        for right in block.term[right_first : right_stop if status == FOUND else right_first]:
+            status = run_formula(formulas, start[1], start[2], block, ordinal, slots, event, np.int64(right), stack)
             if status == DECLINED or steps > 2 * MAX_STEPS:
                 return np.int64(DECLINED)
-            steps += len(terms)
+            steps += entries
             orders |= _order(is_whole, integer, double, stack) if status == FOUND else 0
     return orders
 

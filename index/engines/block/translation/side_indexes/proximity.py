@@ -50,6 +50,9 @@ _SEPARATOR = ord(SEPARATOR)
 _FEW_WORDS, _MAX_DEPTH = 16, 64
 """A range of words is compared one by one if it is this short, or if its words share this many bytes."""
 
+_FEW_EVENTS = 8
+"""If at most one event in this many has candidates, the words of the others are not joined."""
+
 
 @bundle
 class Predicates(NamedTuple):
@@ -179,8 +182,9 @@ class ProximityTests:
             attribute = self.predicates.attribute[predicate]
             for number in np.unique(attribute).tolist():
                 own = np.flatnonzero(attribute == number)
-                for column in iter_columns(self._add_fields(block, number), self._families[number]):
-                    true = own[self._verify(column, event[own], predicate[own])]
+                part, row = _narrow_block(block, event[own], self._prefixes)
+                for column in iter_columns(self._add_fields(part, number), self._families[number]):
+                    true = own[self._verify(column, row, predicate[own])]
                     truths.add(event[true], self.predicates.row[predicate[true]])
 
     def _add_fields(self, block: EventBlock, attribute: int) -> EventBlock:
@@ -202,6 +206,12 @@ class ProximityTests:
         begin, end = entries.event.searchsorted(event), entries.event.searchsorted(event, "right")
         _verify(self.predicates, texts.data, start, stop, begin, end, predicate, words, is_true)
         return is_true
+
+
+def _narrow_block(block: EventBlock, event: Int64s, prefixes: frozenset[str]) -> tuple[EventBlock, Int64s]:
+    """Return a block of only the candidates' events if they are few, and the row of each ``event`` in the result."""
+    distinct, row = np.unique(event, return_inverse=True)
+    return (block.select(distinct, prefixes), row) if _FEW_EVENTS * len(distinct) <= block.size else (block, event)
 
 
 @kernel
