@@ -57,7 +57,7 @@ def iterate_rows(items: Iterable[Item] | Table) -> Iterable[Item | dict[str, Any
 def list_cells(array: Any) -> list[Any]:
     """Return the items of a pandas array. Those of an Arrow type are converted as in an Arrow table."""
     kind = array.dtype
-    if hasattr(kind, "pyarrow_dtype") or getattr(kind, "storage", None) == "pyarrow":
+    if hasattr(kind, "pyarrow_dtype") or getattr(kind, "storage", None) in ("pyarrow", "pyarrow_numpy"):
         from tocsin.index.api.arrow_values import arrow_values
 
         return arrow_values(array.__arrow_array__())
