@@ -1,4 +1,4 @@
-"""A hash table of dotted attribute names, in which the scanners look up the path of each field."""
+"""A hash table of dotted attribute names, in which the scanners and the block engine look up each field."""
 
 from __future__ import annotations
 

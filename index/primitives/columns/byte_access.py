@@ -13,6 +13,7 @@ from llvmlite import ir
 from numba import types
 from numba.extending import intrinsic
 
+from tocsin.index.primitives.columns.byte_rows import UInt8s
 from tocsin.index.primitives.jit.instructions import address
 from tocsin.index.primitives.jit.interpreter import with_python_form
 from tocsin.index.primitives.jit.kernel import inlined
@@ -58,7 +59,7 @@ def store_word(data, at, word):  # type: ignore[no-untyped-def]
 def copy_chunk(source, at, target, to):  # type: ignore[no-untyped-def]
     """Copy `CHUNK` bytes. Return how many precede the first quote, backslash, control character or non-ASCII byte."""
     _ = source[at], source[at + CHUNK - 1], target[to], target[to + CHUNK - 1]
-    return _copy_chunk(source, at, target, to)  # type: ignore[call-arg]
+    return _copy_chunk(source, at, target, to)
 
 
 @inlined
@@ -91,7 +92,7 @@ def hash_bytes(seed, tag, data, at, count):  # type: ignore[no-untyped-def]
 
 @inlined
 def _mix(word):  # type: ignore[no-untyped-def]
-    return multiply_high(word, _GOLDEN) ^ word * _GOLDEN  # type: ignore[call-arg]
+    return multiply_high(word, _GOLDEN) ^ word * _GOLDEN
 
 
 @inlined
@@ -112,7 +113,7 @@ def utf8_length(data, at):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def multiply_high(_typing, a, b):  # type: ignore[no-untyped-def]
+def _multiply_wide(_typing, a, b):  # type: ignore[no-untyped-def]
     """Return the upper half of the 128-bit product of two uint64."""
 
     def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
@@ -121,6 +122,9 @@ def multiply_high(_typing, a, b):  # type: ignore[no-untyped-def]
         return builder.trunc(builder.lshr(product, wide(64)), _WORD)
 
     return types.uint64(types.uint64, types.uint64), generate
+
+
+multiply_high = with_python_form(_multiply_wide, lambda a, b: np.uint64(int(a) * int(b) >> 64))
 
 
 @intrinsic
@@ -144,7 +148,7 @@ def _store(_typing, data, at, word):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def _copy_chunk(_typing, source, at, target, to):  # type: ignore[no-untyped-def]
+def _copy_vector(_typing, source, at, target, to):  # type: ignore[no-untyped-def]
     def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
         chunk = builder.load(address(context, builder, source, arguments[0], [arguments[1]], _VECTOR), align=1)
         builder.store(chunk, address(context, builder, target, arguments[2], [arguments[3]], _VECTOR), align=1)
@@ -157,3 +161,11 @@ def _copy_chunk(_typing, source, at, target, to):  # type: ignore[no-untyped-def
         return builder.zext(builder.cttz(special, ir.IntType(1)(0)), _WORD)
 
     return types.int64(source, types.int64, target, types.int64), generate
+
+
+def _copy_in_python(source: UInt8s, at: int, target: UInt8s, to: int) -> int:
+    chunk = target[to : to + CHUNK] = source[at : at + CHUNK].copy()
+    return next((i for i, byte in enumerate(chunk.tobytes()) if byte in b'"\\' or not 0x20 <= byte < 0x80), CHUNK)
+
+
+_copy_chunk = with_python_form(_copy_vector, _copy_in_python)

@@ -46,7 +46,7 @@ from tocsin.index.engines.block.translation.text_steps import append_texts
 from tocsin.index.events import block_arrays
 from tocsin.index.events.block_arrays import NULL, OBJECT, UNKNOWN
 from tocsin.index.events.encoding import INTEGER
-from tocsin.index.primitives.columns.terms import find_key, home_slot
+from tocsin.index.events.name_table import find_name
 from tocsin.index.primitives.jit.callbacks import call_back
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND
@@ -117,10 +117,10 @@ def complete_block(tables, scratch, is_last, translated):  # type: ignore[no-unt
 @kernel
 def _add_block_terms(tables, scratch, block, translated):  # type: ignore[no-untyped-def]
     """Add the block's terms under their own numbers, and then their variants."""
-    ordinal, terms, names = translated.ordinal, block.counts[_BLOCK_TERMS], tables.names
+    ordinal, terms = translated.ordinal, block.counts[_BLOCK_TERMS]
     for name in range(block.counts[_BLOCK_NAMES]):
-        start, stop = block.name_offsets[name], block.name_offsets[name + 1]
-        ordinal[name] = find_key(names, home_slot(names, 0, block.names, start, stop), 0, block.names, start, stop)
+        start, stop = block.name_offsets[name] + KIND_BYTES, block.name_offsets[name + 1]
+        ordinal[name] = find_name(tables.names, block.names, start, stop - start)
     variants, size = 0, 0
     for term in range(terms):
         attribute = ordinal[block.term_attribute[term]]

@@ -45,9 +45,9 @@ from tocsin.index.engines.block.translation.stamps import EVERY_EVENT, FIRST_ARR
 from tocsin.index.engines.block.translation.stemming import StemCache
 from tocsin.index.engines.block.translation.string_tests import StringTables, StringTests
 from tocsin.index.engines.block.translation.text_steps import FOLD, LOWER
+from tocsin.index.events.name_table import NameTable, seeded_table
 from tocsin.index.events.projection import Projection
-from tocsin.index.primitives.columns.terms import Dictionary, DictionaryArrays, bytes_value
-from tocsin.index.primitives.columns.value_rows import value_rows
+from tocsin.index.primitives.columns.terms import Dictionary, bytes_value
 from tocsin.index.primitives.jit.callbacks import Callback
 from tocsin.index.primitives.jit.kernel import bundle
 from tocsin.index.primitives.jit.prepared import prepared
@@ -101,7 +101,7 @@ class Tables(NamedTuple):
         See `Sizes`.
     """
 
-    names: DictionaryArrays
+    names: NameTable
     terms: TermTables
     variant_start: Int64s
     variant_steps: Int32s
@@ -238,8 +238,7 @@ class SegmentTables:
     """
 
     def __init__(self, parts: Parts, side: SideIndexes | None) -> None:
-        dictionary = Dictionary.of(parts, "attribute")
-        names = [str(bytes_value(key)) for key in dictionary.keys]
+        names = [str(bytes_value(key)) for key in Dictionary.of(parts, "attribute").keys]
         derived = DerivedAttributes(names)
         self.batches = derived.batches or None
         self.has_derived = bool(derived.variants or derived.evaluators)
@@ -264,8 +263,6 @@ class SegmentTables:
         ]
         every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects, *soles, *inputs, *searched]))
         ordinal = {name: place for place, name in enumerate(every)}
-        if len(every) > len(names):
-            dictionary = Dictionary.build(np.zeros(len(every), np.int32), value_rows(every))
         of_texts = (*recipes, *filter(None, map(text_recipe, searched)))
         self.languages = {ordinal[one.name]: one.language for one in of_texts if one.language}
 
@@ -302,7 +299,7 @@ class SegmentTables:
         near_tables = NearTables.of(near.predicates, searched, ordinal) if near else no_near_tables()
         self.tables = prepared(
             Tables(
-                dictionary.held,
+                seeded_table(every, 0),
                 terms,
                 variant_start,
                 variant_steps,
