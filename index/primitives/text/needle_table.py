@@ -6,7 +6,8 @@ consecutive bytes that the fewest needles of its group have. Needles with a comm
 A bucket lists at most `MAX_LISTED` needles. A needle that finds no space, or has only common windows, is *crowded*.
 The bucket of its first window gets the entry `CROWDED`, which calls for a binary search among the crowded needles.
 
-Prefixes and suffixes are needles too: they begin with `BEGIN` or end with `END`, and so does the text.
+Prefixes and suffixes are needles too: they begin with `BEGIN` or end with `END`, and so does the text. A suffix
+without a rare window is listed under all of its bytes instead, because the end of the text shows where they stop.
 """
 
 from __future__ import annotations
@@ -41,8 +42,10 @@ COLUMNS = 8
 
 The first three columns are offsets. `SHIFT` turns a hash into a slot of the group. Its windows can occur only at the
 first `HEAD` and the last `TAIL` positions of a text. `LONG_COUNT` of its needles are longer than `LONG_NEEDLE`.
-`WIDTHS` is the union of its gate.
+`WIDTHS` is the union of its gate, with `WHOLE_SUFFIXES` if it lists any under `hash_suffix`.
 """
+
+WHOLE_SUFFIXES = 1 << WINDOW
 
 BUCKET_SHIFT = 3
 """Eight slots of the gate share a bucket."""
@@ -129,9 +132,24 @@ def hash_window(word, width):  # type: ignore[no-untyped-def]
 
 
 @inlined
+def hash_suffix(data, start, stop):  # type: ignore[no-untyped-def]
+    """Hash all of ``data[start:stop]``, like a window."""
+    hashed = np.uint64(0)
+    for at in range(start, stop, WINDOW):
+        hashed = hash_window(hashed ^ hashed >> np.uint64(32) ^ load_bytes(data, at, min(stop - at, WINDOW)), WINDOW)
+    return hashed
+
+
+@inlined
 def slot_of(hashed, shift):  # type: ignore[no-untyped-def]
     """Return the slot of a hash within its group."""
     return np.int64(hashed >> np.uint64(shift))
+
+
+@inlined
+def bucket_of(hashed, own):  # type: ignore[no-untyped-def]
+    """Return the bucket of a hash, given its group's row of `NeedleTable.groups`."""
+    return own[FIRST_SLOT] + slot_of(hashed, own[SHIFT]) >> BUCKET_SHIFT
 
 
 @inlined
@@ -179,19 +197,26 @@ def _choose_windows(data, offsets, groups, counters, gate, loads, bucket, entry)
                 counters[place] = min(np.int64(counters[place]) + 1, FIELD_MASK)
         for needle in needles:
             start, length = offsets[needle], offsets[needle + 1] - offsets[needle]
-            width, chosen = min(length, WINDOW), _choose_window(data, start, length, group, own, counters, loads)
-            offset = max(chosen, 0)
+            is_suffix = data[start] != BEGIN and data[start + length - 1] == END
+            may_be_whole = is_suffix and length <= LONG_NEEDLE
+            sharing = np.int64(MAX_LISTED if may_be_whole else _MAX_SHARING)
+            chosen = _choose_window(data, start, length, sharing, group, own, counters, loads)
+            width, offset = min(length, WINDOW), max(chosen, 0)
             word = load_bytes(data, start + offset, width)
             gate[own[FIRST_SLOT] + gate_slot(word, width, own[SHIFT])] |= 1 << width - 1
-            bucket[needle], entry[needle] = _find_bucket(word, width, own), CROWDED
-            check = check_of(hash_window(word, width), own[SHIFT])
+            hashed = hash_window(word, width)
+            if chosen < 0 and may_be_whole:
+                whole = hash_suffix(data, start, start + length)
+                if _has_space(whole, own, loads):
+                    hashed, chosen, own[WIDTHS] = whole, offset, own[WIDTHS] | WHOLE_SUFFIXES
+            bucket[needle], entry[needle], check = bucket_of(hashed, own), CROWDED, check_of(hashed, own[SHIFT])
             loads[bucket[needle]] |= signature_of(check)
             if chosen >= 0:
                 loads[bucket[needle]] += 1 << START_SHIFT
                 entry[needle] = (needle << FIELD_BITS | offset) << FIELD_BITS | check
             if data[start] == BEGIN:
                 own[HEAD] = max(own[HEAD], offset + 1)
-            elif data[start + length - 1] == END:
+            elif is_suffix:
                 own[TAIL] = max(own[TAIL], length - offset)
             else:
                 own[HEAD] = _ANYWHERE
@@ -200,15 +225,15 @@ def _choose_windows(data, offsets, groups, counters, gate, loads, bucket, entry)
 
 
 @inlined
-def _choose_window(data, start, length, group, own, counters, loads):  # type: ignore[no-untyped-def]
+def _choose_window(data, start, length, sharing, group, own, counters, loads):  # type: ignore[no-untyped-def]
     """Return the offset of a needle's rarest window whose bucket has space, or -1. Ties go to the anchored end."""
     width, chosen = min(length, WINDOW), np.int64(-1)
-    least = _MAX_SHARING * (1 + len(data) // len(counters))  # counters of other windows collide with its own
+    least = sharing * (1 + len(data) // len(counters))  # counters of other windows collide with its own
     prefers_last = np.int64(data[start] != BEGIN)
     for offset in range(min(length - width, FIELD_MASK) + 1):
         word = load_bytes(data, start + offset, width)
         count = np.int64(counters[_find_counter(word, group, counters)])
-        if count < least + prefers_last and loads[_find_bucket(word, width, own)] >> START_SHIFT < MAX_LISTED:
+        if count < least + prefers_last and _has_space(hash_window(word, width), own, loads):
             chosen, least = offset, count  # type: ignore[assignment]
     return chosen
 
@@ -220,8 +245,8 @@ def _find_counter(word, group, counters):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _find_bucket(word, width, own):  # type: ignore[no-untyped-def]
-    return own[FIRST_SLOT] + slot_of(hash_window(word, width), own[SHIFT]) >> BUCKET_SHIFT
+def _has_space(hashed, own, loads):  # type: ignore[no-untyped-def]
+    return loads[bucket_of(hashed, own)] >> START_SHIFT < MAX_LISTED
 
 
 @kernel

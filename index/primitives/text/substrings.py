@@ -18,7 +18,6 @@ from tocsin.index.primitives.columns.byte_access import load_word, same_bytes
 from tocsin.index.primitives.columns.byte_rows import Int64s as Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.needle_table import (
-    BUCKET_SHIFT,
     COLUMNS,
     CROWDED,
     FIELD_BITS,
@@ -32,15 +31,17 @@ from tocsin.index.primitives.text.needle_table import (
     SHIFT,
     START_SHIFT,
     TAIL,
+    WHOLE_SUFFIXES,
     WIDTHS,
     WINDOW,
     NeedleTable,
+    bucket_of,
     check_of,
     common_length,
     gate_slot,
+    hash_suffix,
     hash_window,
     signature_of,
-    slot_of,
 )
 from tocsin.index.primitives.text.needle_table import Int32s as Int32s
 
@@ -84,7 +85,7 @@ class NeedleScratch(NamedTuple):
         count = len(table.offsets) - 1
         batch = _BATCH if count else 0
         arrays = np.zeros(3, np.int64), np.zeros(count, np.int64), np.empty(count, np.int32)
-        return cls(*arrays, np.empty(batch, np.int64), np.empty((WINDOW * batch, 3), np.int64))
+        return cls(*arrays, np.empty(batch, np.int64), np.empty(((WINDOW + 1) * batch, 3), np.int64))
 
 
 @inlined
@@ -118,7 +119,7 @@ def search_needles(table, scratch, group, text, begin, end):  # type: ignore[no-
         at = at if at < head else max(at, end - own[TAIL])
         stop = min(at + _BATCH, head if at < head else end)
         passed = _pass_gate(table.gate[own[FIRST_SLOT] :], own[SHIFT], own[WIDTHS], text, at, stop, scratch.passed)
-        for probe in scratch.probes[: _list_probes(table, scratch, own, text, passed)]:
+        for probe in scratch.probes[: _list_probes(table, scratch, own, text, end, passed)]:
             _read_bucket(table, scratch, own, probe, text, begin, end)
         at = stop
     for needle in range(own[FIRST_NEEDLE], own[COLUMNS + FIRST_NEEDLE] if state[_BUDGET] < 0 else 0):
@@ -145,18 +146,25 @@ def _pass_gate(gate, shift, in_use, text, first, stop, passed):  # type: ignore[
 
 
 @inlined
-def _list_probes(table, scratch, own, text, passed):  # type: ignore[no-untyped-def]
+def _list_probes(table, scratch, own, text, end, passed):  # type: ignore[no-untyped-def]
     """List the windows that their buckets may have. In a loop of their own, the cache misses overlap."""
-    probes, count, shift, first_slot = scratch.probes, np.int64(0), own[SHIFT], own[FIRST_SLOT]
+    count = np.int64(0)
+    first_whole = end - min(own[TAIL], LONG_NEEDLE) if own[WIDTHS] & WHOLE_SUFFIXES else end
     for item in scratch.passed[:passed]:
         at, widths = item >> 8, item & 0xFF
         while widths:
             hashed, widths = hash_window(load_word(text, at), np.int64(_NARROWEST[widths])), widths & widths - 1
-            bucket = first_slot + slot_of(hashed, shift) >> BUCKET_SHIFT
-            check = check_of(hashed, shift)
-            probes[count, 0], probes[count, 1], probes[count, 2] = at, check, bucket
-            count += np.int64(signature_of(check) & ~table.bucket[bucket] == 0)
+            count = _add_probe(table, own, at, hashed, scratch.probes, count)
+        if at >= first_whole:
+            count = _add_probe(table, own, at, hash_suffix(text, at, end), scratch.probes, count)
     return count
+
+
+@inlined
+def _add_probe(table, own, at, hashed, probes, count):  # type: ignore[no-untyped-def]
+    bucket, check = bucket_of(hashed, own), check_of(hashed, own[SHIFT])
+    probes[count, 0], probes[count, 1], probes[count, 2] = at, check, bucket
+    return count + np.int64(signature_of(check) & ~table.bucket[bucket] == 0)
 
 
 @inlined

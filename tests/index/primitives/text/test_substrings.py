@@ -53,7 +53,7 @@ def test_needles_are_found_wherever_they_occur(groups, texts):
 
 @pytest.mark.parametrize("lengths", [(1, 24), (LONG_NEEDLE - 5, LONG_NEEDLE + 40)], ids=["short", "long"])
 @pytest.mark.parametrize("kinds", [(b"", b""), (BEGIN, b""), (b"", END), None], ids=["inner", "start", "end", "mixed"])
-def test_needles_of_few_distinct_windows_are_found_by_binary_search(lengths, kinds):
+def test_needles_of_few_distinct_windows_are_found(lengths, kinds):
     rng = random.Random(1)
 
     def draw(length):
@@ -62,7 +62,7 @@ def test_needles_of_few_distinct_windows_are_found_by_binary_search(lengths, kin
     texts = [draw(rng.randint(*lengths)) for _ in range(1500)]
     needles = [anchored(rng, text) if kinds is None else text.join(kinds) for text in texts]
     search = Search(needles[:700], needles[700:])
-    assert len(search.table.crowded) > 50
+    assert len(search.table.crowded) > 50 or (kinds == (b"", END) and lengths[1] <= LONG_NEEDLE)
     for text in texts[::25]:
         for group in range(2):
             search.check(text, group)
@@ -75,6 +75,16 @@ def test_needles_with_a_common_beginning_or_end_spread_out(shape):
     assert np.diff(search.table.bucket >> START_SHIFT).max() <= MAX_LISTED + 1
     assert len(search.table.crowded) < 200
     search.check(b"see " + shape % 12_345 + shape % 299_991)
+
+
+def test_suffixes_of_few_distinct_parts_need_no_binary_search():
+    parts = [b"/usr", b"/local", b"/share", b"/lib", b"/x"]
+    paths = [b"".join(path) for depth in range(1, 7) for path in product(parts, repeat=depth)]
+    search = Search([*(path + END for path in paths), b"al/sh", BEGIN + b"/lib/x"])
+    assert len(search.table.crowded) < len(paths) // 100
+    for path in paths[::1500]:
+        for text in (path, b"/lib/x" * 41 + path, path + b"/", path + path):
+            search.check(text)
 
 
 def test_long_needles_in_long_texts_take_linear_time():
