@@ -84,11 +84,10 @@ class FilterCache:
         meter: CostMeter | None = None
         for step in plan.steps:
             if isinstance(step, PredicateStep):
-                place, factor = step
-                text = predicates[place]
+                text = predicates[step.place]
                 known = self._predicates.get(text) or self._add_predicate(text)
-                if factor is not None:
-                    key = (text, factors[factor])
+                if step.factor is not None:
+                    key = (text, factors[step.factor])
                     known = self._predicates.get(key) or self._add_weighted(key, known.node)
                 operands.append(known.node)
                 leaves += known.leaves
@@ -100,8 +99,8 @@ class FilterCache:
                     for operand in unmetered:
                         meter.add(operand)
             else:
-                kind: Any
-                kind, arity = step
+                kind: Any = step.kind
+                arity = step.arity
                 operands[-arity:] = [kind(operands[-1] if kind is Not else tuple(operands[-arity:]))]
         spare_levels = self._limits.depth - plan.depth
         is_shallow = spare_levels > _PREDICATE_DEPTH or (spare_levels > 2 and "(" not in "".join(predicates))

@@ -9,6 +9,8 @@ import re
 from functools import cache
 from typing import NamedTuple, TypeAlias
 
+from msgspec import Struct
+
 from tocsin.schemas.expression import And, Not, Or
 from tocsin.schemas.filters.shapes import MARKER, NUMBER
 
@@ -38,14 +40,14 @@ _OPERAND = rf"{_parenthesised(_MAX_PARENTHESES)}\s*+(?![)^]|(?i:and|or){_END}|\Z
 _find_tokens = re.compile(rf"\)\s*+\^\s*+{MARKER.pattern}|\w++|\S").findall
 
 
-class PredicateStep(NamedTuple):
+class PredicateStep(Struct, frozen=True, gc=False):
     """Pushes the predicate at this place. ``factor`` is the place of the weight of a group around it."""
 
     place: int
     factor: int | None = None
 
 
-class ConnectiveStep(NamedTuple):
+class ConnectiveStep(Struct, frozen=True, gc=False):
     """Replaces the last ``arity`` operands by a node."""
 
     kind: type[And | Or | Not]
@@ -150,9 +152,9 @@ class _Planner:
     def _end_operand(self, follower: str) -> None:
         """Count the last operand, which "and", "or" or a closing parenthesis follows."""
         level = self._levels[-1]
-        for _ in range(level.negations):
+        while level.negations:
             self._join(Not, 1)
-        level.negations = 0
+            level.negations -= 1
         level.conjuncts += 1
         if follower != "and":
             self._join(And, level.conjuncts)

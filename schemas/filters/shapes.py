@@ -35,10 +35,12 @@ MARKER = re.compile("[\x01-\x05]")
 ANY_NAME = "a"
 
 _match_subject = re.compile(
-    r"(?ai)(?!(?:all|and|any|between|exists|false|in|is|not|null|or|strong|true)\b)[a-z_]\w*+(?:\.\w++)*+"
+    r"(?ai)(?P<call>(?:lower|upper)\()?"
+    r"(?P<name>(?!(?:all|and|any|between|exists|false|in|is|not|null|or|strong|true)\b)[a-z_]\w*+(?:\.\w++)*+)"
+    r"(?(call)\))"
     r"(?= *+[=<>!]| ++(?:between|contains|ends|exists|glob|has|i?like|in|is|matches|not|starts|within)\b)"
 ).match
-"""A bare name before an operator. There, the grammar reads any word that is not reserved as an attribute."""
+"""A name, or its change of case, before an operator. There, any word that is not reserved is an attribute."""
 
 _UNUSUAL = re.compile(r";|--|/\*")
 
@@ -65,7 +67,9 @@ def has_unusual_syntax(text: str) -> bool:
 def split_subject(shape: str) -> tuple[str, str]:
     """Return the attribute that a predicate begins with, and its shape with `ANY_NAME` instead; or that and itself."""
     found = _match_subject(shape)
-    return (ANY_NAME, shape) if found is None else (found[0], ANY_NAME + shape[found.end() :])
+    if found is None:
+        return ANY_NAME, shape
+    return found["name"], shape[: found.start("name")] + ANY_NAME + shape[found.end("name") :]
 
 
 def split_literals(text: str) -> tuple[str, list[str]]:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, TypeAlias
 from lark import Token
 from msgspec.structs import asdict, replace
 
-from tocsin.schemas.expression import And, Expression, Not, Or
+from tocsin.schemas.expression import And, Derive, Expression, Not, Or
 from tocsin.schemas.filters.conditions import Condition
 from tocsin.schemas.filters.operands import with_zone
 from tocsin.schemas.filters.parser import parse_with_conditions
@@ -39,10 +39,12 @@ class Template(NamedTuple):
     readers: list[tuple[str, Reader]]
     fixed: tuple[int, ...]
 
-    def rename(self, attribute: str) -> Template:
-        """Return the template for another attribute."""
+    def rename(self, name: str) -> Template:
+        """Return the template for another attribute, to which it applies the same function, if any."""
         sample: Any = self.sample
-        leaf = replace(sample.arg if type(sample) is Not else sample, attribute=attribute)
+        leaf: Any = sample.arg if type(sample) is Not else sample
+        attribute = replace(leaf.attribute, of=name) if type(leaf.attribute) is Derive else name
+        leaf = replace(leaf, attribute=attribute)
         fields = self.fields | {"attribute": attribute}
         return self._replace(sample=Not(leaf) if type(sample) is Not else leaf, fields=fields)
 

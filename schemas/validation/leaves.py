@@ -26,7 +26,6 @@ from tocsin.schemas.expression import (
     RecordLeaf,
     StartsWith,
     StartsWithAny,
-    ValueLeaf,
     Version,
     Within,
 )
@@ -78,7 +77,7 @@ def check_leaf(leaf: Leaf, limits: Limits, mode: Mode | None) -> float:
     if leaf.traits.evaluation is Evaluation.SIDE_INDEX:
         check_record_leaf(cast("RecordLeaf", leaf), limits)
         return _check_leaf_weight(leaf, mode)
-    check_attribute(attribute := cast("ValueLeaf", leaf).attribute, limits)
+    check_attribute(attribute := leaf.attribute, limits)  # type: ignore[union-attr]
     if type(attribute) is Derive and attribute.function == TIME_OF_DAY:
         check_time_of_day(leaf)
     magnitude = _CHECKS[type(leaf)](leaf, limits)

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from tocsin.schemas.bounded_cache import BoundedCache
-from tocsin.schemas.expression import FIELDS, And, Derive, Expression, Glob, Keywords, Leaf, Not, Or
+from tocsin.schemas.expression import FIELDS, And, Derive, Expression, Glob, In, Keywords, Leaf, Not, Or
 from tocsin.schemas.filters.printer import format_filter
 from tocsin.schemas.functions.stems import STEM
 from tocsin.schemas.predicates import PREDICATES
@@ -37,7 +37,10 @@ _encode = msgspec.msgpack.Encoder().encode
 
 def is_ordinary(leaf: Any) -> bool:
     """Return whether a leaf cannot be wrong by itself, which holds for most and is quick to tell."""
-    return type(leaf) in _SIMPLE_KINDS and type(name := leaf.attribute) is str and _is_ordinary_name(name)
+    if type(leaf) not in _SIMPLE_KINDS:
+        return False
+    name = leaf.attribute.of if type(leaf.attribute) is Derive and _is_lower_case_list(leaf) else leaf.attribute
+    return type(name) is str and _is_ordinary_name(name)
 
 
 def has_only_ordinary_leaves(expression: Expression) -> bool:
@@ -57,14 +60,21 @@ def may_be_constant_leaf(leaf: Any) -> bool:
     """Return whether a leaf tests a function that may lack the wanted results. Stems and ``*`` have all of them."""
     if type(call := getattr(leaf, "attribute", None)) is not Derive:
         return False
-    is_unlimited = call.function == FIELDS or (call.function == STEM and type(leaf) is Keywords)
-    return not (is_unlimited and type(call.of) is str)
+    has_all = call.function == FIELDS or (call.function == STEM and type(leaf) is Keywords) or _is_lower_case_list(leaf)
+    return not (has_all and type(call.of) is str)
 
 
 def review_leaf(leaf: Leaf) -> LeafReview:
     """Return the most specific messages for a leaf."""
     key = _encode(leaf)
     return _reviews.get(key) or _reviews.put(key, _review(leaf), len(key))
+
+
+def _is_lower_case_list(leaf: Any) -> bool:
+    """Return whether a leaf on a function is the usual way to ignore case: ``lower(a) in ('x', 'y')``."""
+    if type(leaf) is not In or leaf.attribute.function != "lower":  # type: ignore[union-attr]
+        return False
+    return all([type(value) is str and value == value.lower() for value in leaf.values])  # noqa: C419 (faster)
 
 
 @lru_cache(4096)

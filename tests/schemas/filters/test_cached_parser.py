@@ -148,6 +148,35 @@ def test_a_template_serves_every_name_that_the_parser_reads_as_one(test: str) ->
     assert try_parse_cached(f"time{test}") is not None
 
 
+@pytest.mark.parametrize("call", ["lower({})", "UPPER({})"])
+@pytest.mark.parametrize(
+    "test",
+    [
+        " = 'x'",
+        " not like 'x%'",
+        " is null",
+        " is distinct from 'x'",
+        "<field(lower(a))",
+        " in (" + "'x', " * 200 + "'y')^2",
+    ],
+    ids=range(6),
+)
+def test_a_template_serves_every_name_whose_case_is_changed(call: str, test: str) -> None:
+    words = {*re.findall(r"[a-z_]+", resources.files(filters).joinpath("filter.lark").read_text().lower())}
+    for name in (*sorted(words)[:: 1 if test == " = 'x'" else 20], "TRUE", "in.b", "b.*", "é", "b + c", "b, c", "b)"):
+        if (quick := try_parse_cached(call.format(name) + test)) is not None:
+            assert quick == parse_filter(call.format(name) + test)
+    assert try_parse_cached(call.format("time") + test) is not None
+
+
+def test_names_whose_case_is_changed_share_a_template(monkeypatch: pytest.MonkeyPatch) -> None:
+    parsed = []
+    monkeypatch.setattr(cached_parser, "parse_template", lambda *given: parsed.append(given) or parse_template(*given))
+    text = " or ".join(f"lower(a{n}) in ('x', 'y')" for n in range(5))
+    assert cached_parser.FilterCache(DEFAULT_LIMITS, "all").parse(text) == (parse_filter(text), 10)
+    assert len(parsed) == 1
+
+
 def test_an_invalid_filter_is_still_rejected() -> None:
     with pytest.raises(ValidationError):
         parse_filter("a = 'x' and and")

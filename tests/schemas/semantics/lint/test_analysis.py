@@ -17,6 +17,7 @@ from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.expression import And, Not, Or
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.semantics.lint.analysis import lint_subscription
+from tocsin.schemas.semantics.lint.leaf_mistakes import LeafReview, is_ordinary, review_leaf
 from tocsin.schemas.semantics.lint.witnesses import may_be_constant
 from tocsin.schemas.semantics.logic.constant_core import constant_core
 
@@ -130,6 +131,15 @@ def test_the_quick_test_passes_every_constant_filter_on(data):
 @given(rich_subscription("s", 5))
 def test_the_analysis_accepts_every_valid_subscription(subscription):
     assert lint_subscription("s", encode_subscription(subscription), warn=str).mode == subscription.mode
+
+
+@pytest.mark.parametrize("operand", ["lower(a)", "lower(a.0)", "lower(`$keys`)", "lower(length(a))", "upper(a)"])
+@pytest.mark.parametrize("values", ["'x', 'é ς', ''", "'x', 'Y'", "'İ'", "'x', 1", "true"])
+def test_of_lists_on_a_change_of_case_only_sound_ones_are_spared_the_review(operand, values):
+    leaf = parse_filter(text := f"{operand} in ({values})")
+    is_sound = text == "lower(a) in ('x', 'é ς', '')"
+    assert is_ordinary(leaf) == is_sound
+    assert not is_sound or review_leaf(leaf) == LeafReview()
 
 
 def test_the_quick_test_passes_every_contradiction_of_two_leaves_on():
