@@ -66,6 +66,16 @@ def saved_searches(kind: str, inputs: Inputs, count: int = SUBSCRIPTIONS) -> Wor
     return Workload(scenarios.match, inputs.searches(kind, range(inputs.scaled(count))), inputs.search_events())
 
 
+def patterns_on_arrays(inputs: Inputs) -> Workload:
+    """Nested patterns, and events with two objects where the patterns nest."""
+    subscriptions = inputs.searches("nested pattern", range(inputs.scaled(10 * SUBSCRIPTIONS)))
+    events = list(map(msgspec.json.decode, inputs.search_events()))
+    objects = [event["detail"]["order"] for event in events]
+    for event, *both in zip(events, objects, reversed(objects), strict=True):
+        event["detail"]["order"] = both
+    return Workload(scenarios.match, subscriptions, _encode(events))
+
+
 def order_filters(templates: Sequence[str], inputs: Inputs) -> Workload:
     """Filters from some templates of `benchmarks.regressions.orders`."""
     filters = map(orders.Orders(inputs.rng).fill, islice(cycle(templates), inputs.scaled(SUBSCRIPTIONS)))
@@ -181,6 +191,7 @@ WORKLOADS: dict[str, Callable[[Inputs], Workload]] = {
     **{f"script-{name}": partial(keywords, partial(texts.sentences, one)) for name, one in texts.SCRIPTS.items()},
     **{f"formulas-{name}": partial(formulas, name == "shared") for name in ("shared", "own")},
     **{f"prefixes-{name}": partial(prefix_lists, length) for name, length in (("short", 100), ("long", 1000))},
+    "patterns-arrays": patterns_on_arrays,
     "detection": detection,
     "mappings": mappings,
     "fan-out": partial(bids, {}),
