@@ -87,6 +87,13 @@ def test_suffixes_of_few_distinct_parts_need_no_binary_search():
             search.check(text)
 
 
+@pytest.mark.parametrize(("suffix", "stored"), [(b"/x", 0x4D0417EAE1C19FDB), (b"/usr/local/lib/x", 0xF4B5BA40D7911C54)])
+def test_the_hash_of_a_whole_suffix_is_that_of_stored_segments(suffix, stored):
+    """The golden directory of format 10 lists no suffix under this hash. Another hash needs a new format."""
+    data = np.frombuffer(suffix + END + b"a" * WINDOW, np.uint8)
+    assert needle_table.hash_suffix(data, 0, len(data) - WINDOW) == stored
+
+
 def test_long_needles_in_long_texts_take_linear_time():
     """A comparison at every position would need about 10**11 steps."""
     half = b"a" * 2**19
