@@ -78,6 +78,7 @@ def format_sections(figures: Figures) -> dict[str, str]:
         "alert-costs": format_present_costs(figures.alert_costs),
         "dataframes": _dataframes(figures),
         "headline-library": _headline_library(figures),
+        "headline-job": _headline_job(figures),
     }
 
 
@@ -190,11 +191,19 @@ def _headline_library(figures: Figures) -> str:
         own, *peers = figures.library[name]
         peer = min(peers, key=lambda one: median(best_times(one)))
         ratios = [_format_speed(own.microseconds[call], best_times(peer)) for call in ("many", "single")]
-        times = " / ".join(format_median(own.microseconds[call]) for call in ("many", "single"))
+        times = [format_median(own.microseconds[call]) for call in ("many", "single")]
         load = _format_speed(own.load_seconds, peer.load_seconds)
-        lines.append([describe_workload(own), peer.contender, *ratios, load, times])
-    header = ["Rules and events", "Fastest peer", "Large blocks", "One event", "Loading", "Tocsin, µs per event"]
-    return format_figures(header, lines, labels=2)
+        lines.append([describe_workload(own), peer.contender, *ratios, load, *times])
+    header = ["Rules and events", "Fastest peer", "Large blocks", "One event", "Loading"]
+    return format_figures([*header, "µs per event, blocks", "µs, one event"], lines, labels=2)
+
+
+def _headline_job(figures: Figures) -> str:
+    lines = [
+        [label, *map(format_median, (row.events_per_second, row.p50, row.p99))]
+        for label, row in (("Best match", figures.jobs["top 1"]), ("Best ten matches", figures.jobs["top 10"]))
+    ]
+    return format_figures(["Notifications per event", "Backlog, events/s", "Latency p50, ms", "p99, ms"], lines)
 
 
 def _format_speed(own: Samples, peer: Samples) -> str:
