@@ -5,7 +5,7 @@ layout  releases    the row, in JSON                        adds
 ======  ==========  ======================================  ==============================
 1       to 0.3.0    the status
 2       0.4.0       ``[2, status]``                         blocks, and the rows' digests
-3       later       ``[3, status, CRC-32 of the status]``   the checksums of all rows
+3       0.5.0       ``[3, status, CRC-32 of the status]``   the checksums of all rows
 ======  ==========  ======================================  ==============================
 
 A release that cannot decode the row replaces the file, as if damaged. No flipped bit turns one form into another.
