@@ -13,8 +13,9 @@ from typing import Any, Final
 import pyarrow as pa
 
 from tocsin.index.api.column_names import require_distinct
-from tocsin.index.api.invalid_text import InvalidText
+from tocsin.index.api.invalid_text import InvalidText, describe_invalid_name
 from tocsin.schemas.codecs.scalars import bytes_value, exact_integer, timestamp_value
+from tocsin.schemas.errors import TocsinError
 
 _DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _DAY: Final = 86_400_000_000
@@ -44,7 +45,7 @@ def arrow_values(array: pa.Array | pa.ChunkedArray) -> list[Any]:
     if isinstance(kind, pa.BaseExtensionType) and kind.extension_name not in ("arrow.uuid", "arrow.bool8"):
         return arrow_values(array.storage)
     if pa.types.is_struct(kind):
-        objects = _objects([field.name for field in kind], array.flatten(), len(array))
+        objects = _objects(_field_names(kind), array.flatten(), len(array))
         return [fields if valid else None for fields, valid in zip(objects, array.is_valid().to_pylist(), strict=True)]
     if pa.types.is_map(kind):
         return _each(array.cast(pa.list_(kind.field(0).type)), _map)
@@ -116,6 +117,13 @@ def _map(entries: list[dict[str, Any]]) -> dict[str, Any] | InvalidText:
     if any(isinstance(key, InvalidText) for key, _ in pairs):
         return InvalidText()
     return {str(key).lower() if isinstance(key, bool) else str(key): item for key, item in pairs}
+
+
+def _field_names(kind: pa.StructType) -> list[str]:
+    try:
+        return [field.name for field in kind]
+    except UnicodeDecodeError as error:
+        raise TocsinError(describe_invalid_name(error)) from None
 
 
 def _objects(names: Sequence[str], columns: Sequence[pa.Array], count: int) -> list[dict[str, Any]]:

@@ -1,4 +1,4 @@
-"""Stands for an Arrow string that is not UTF-8, so that only its own row is rejected."""
+"""Stands for an Arrow string that is not UTF-8, so that only its own row is rejected, and reports such a name."""
 
 from __future__ import annotations
 
@@ -12,3 +12,8 @@ class InvalidText:
 
     def __repr__(self) -> str:
         return "<text that is not UTF-8>"
+
+
+def describe_invalid_name(error: UnicodeDecodeError) -> str:
+    """Return the message for the error that Arrow raises when it is asked for such a name."""
+    return f"the column name {error.object!r:.80} is not valid UTF-8; rename the column where the table is written"

@@ -11,6 +11,8 @@ import msgspec
 import numpy as np
 
 from tocsin.index.api.column_names import require_distinct
+from tocsin.index.api.invalid_text import describe_invalid_name
+from tocsin.schemas.errors import TocsinError
 
 Item = TypeVar("Item")
 
@@ -39,7 +41,7 @@ def iterate_rows(items: Iterable[Item] | Table) -> Iterable[Item | dict[str, Any
     Raises
     ------
     TocsinError
-        Two columns have the same name.
+        Two columns have the same name, or a name is not UTF-8.
     """
     given: Any = items
     if (pandas := sys.modules.get("pandas")) is not None and isinstance(given, pandas.DataFrame):
@@ -60,7 +62,10 @@ def list_cells(array: Any) -> list[Any]:
     if hasattr(kind, "pyarrow_dtype") or getattr(kind, "storage", None) in ("pyarrow", "pyarrow_numpy"):
         from tocsin.index.api.arrow_values import arrow_values
 
-        return arrow_values(array.__arrow_array__())
+        cells = arrow_values(array.__arrow_array__())
+        if isinstance(kind.na_value, float):  # unlike None, NaN is an empty cell in any column of subscriptions
+            return [kind.na_value if cell is None else cell for cell in cells]
+        return cells
     if hasattr(kind, "categories"):
         kind = kind.categories.dtype
     kind = getattr(kind, "numpy_dtype", kind.subtype if hasattr(kind, "fill_value") else kind)  # nullable or sparse
@@ -109,7 +114,10 @@ def _arrow_rows(table: Table) -> Iterator[dict[str, Any]]:
 
     from tocsin.index.api.arrow_values import arrow_rows
 
-    batches = pa.RecordBatchReader.from_stream(table)
-    require_distinct(batches.schema.names)
+    try:
+        batches = pa.RecordBatchReader.from_stream(table)  # an Arrow table reads its own names here
+        require_distinct(batches.schema.names)
+    except UnicodeDecodeError as error:
+        raise TocsinError(describe_invalid_name(error)) from None
     slices = (batch.slice(start, SLICE_ROWS) for batch in batches for start in range(0, len(batch), SLICE_ROWS))
     return (row for rows in slices for row in arrow_rows(rows))

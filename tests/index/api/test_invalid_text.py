@@ -50,3 +50,28 @@ def test_a_table_of_subscriptions_with_the_text_adds_none(name):
     with pytest.raises(TocsinError, match=f"'{name}' .* not valid UTF-8"):
         matcher.add_many(pa.table({"id": ["s"], "filter": ["a = 1"], name: texts(b"\xff")}))
     assert not len(matcher)
+
+
+NAME = pa.field(b"caf\xe9", pa.int64())
+STRUCTS = pa.StructArray.from_arrays([pa.array([1])], fields=[NAME])
+NAMED = {
+    "column": pa.table([[1]], schema=pa.schema([NAME])),
+    "struct": pa.table({"t": STRUCTS}),
+    "list": pa.table({"t": pa.ListArray.from_arrays([0, 1], STRUCTS)}),
+    "pandas": pd.DataFrame({"t": pd.arrays.ArrowExtensionArray(STRUCTS)}),
+}
+
+
+@pytest.mark.parametrize("table", NAMED.values(), ids=NAMED)
+@pytest.mark.parametrize("method", [Matcher.match_many, Matcher.add_many])
+def test_a_column_name_with_the_text_is_shown(table, method):
+    with pytest.raises(TocsinError, match=r"the column name b'caf\\xe9' is not valid UTF-8; rename"):
+        method(Matcher(), table)
+
+
+def test_an_empty_column_of_pandas_strings_is_no_field_of_a_subscription():
+    with pd.option_context("future.infer_string", True):
+        frame = pd.DataFrame({"id": ["r", "s"], "filter": ["a = 1"] * 2, "note": ["retired", None]})
+    matcher = Matcher()
+    matcher.add_many(frame[frame["note"].isna()])
+    assert len(matcher.match({"a": 1})) == 1

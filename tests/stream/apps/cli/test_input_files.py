@@ -282,6 +282,12 @@ def test_a_parquet_string_that_is_not_utf8_rejects_only_its_row():
     assert "UTF-8" in str(problems)
 
 
+@pytest.mark.parametrize("row", [{"cafe": 1}, {"t": {"cafe": 1}}], ids=["column", "struct"])
+def test_a_parquet_column_name_that_is_not_utf8_is_shown(row):
+    with pytest.raises(TocsinError, match=r"as Parquet: the column name b'caf\\xe9' is not valid UTF-8; rename"):
+        read(parquet(pa.Table.from_pylist([row])).replace(b"cafe", b"caf\xe9"))
+
+
 def test_parquet_values_keep_their_meaning():
     moment = datetime(2026, 5, 1, 8, tzinfo=UTC)
     columns = {

@@ -14,7 +14,7 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from tocsin.index.api.arrow_values import arrow_rows
-from tocsin.index.api.invalid_text import InvalidText
+from tocsin.index.api.invalid_text import InvalidText, describe_invalid_name
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.inputs.source import Record, Source, oversized
 
@@ -56,6 +56,8 @@ def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record
                 number += 1
                 source.position = size * number // total
                 yield Record(f"row {number}", _encode(row))
+        except UnicodeDecodeError as error:
+            raise TocsinError(f"cannot read {source.name} as Parquet: {describe_invalid_name(error)}") from None
         except (pa.ArrowException, OSError, OverflowError, ValueError) as error:
             raise TocsinError(f"cannot read {source.name} as Parquet: {error}; export the file again") from None
 
