@@ -40,7 +40,8 @@ def _end_attempt(world: World, number: signal.Signals) -> None:
         if job.settings.job.commit == "tasks":
             job.arm(world.random.choice(failpoints.TASK_PLACES), signal.SIGSTOP)
         else:
-            processes.send(signal.SIGSTOP, forked_workers(job)[:1])
+            workers = forked_workers(job)  # a spare one may get no task, so each attempt draws again
+            processes.send(signal.SIGSTOP, world.random.sample(workers, min(len(workers), 1)))
         world.burst(False)
         world.load_while(lambda: job.armed, ARMED_SECONDS)
         job.disarm()

@@ -99,7 +99,8 @@ def test_the_event_statistics_see_no_probe(task, monkeypatch):
 
 @pytest.mark.parametrize("seed", seeds(1, 12))
 def test_random_subscriptions_raise_no_alarm(tmp_path, seed):
-    task, segment = task_of(tmp_path, 1), write_segment(tmp_path, BlockEngine(), Draw(seed).population())
+    subscriptions = [*Draw(seed).population(), Subscription("satisfiable", parse_filter("a = 1"))]
+    task, segment = task_of(tmp_path, 1), write_segment(tmp_path, BlockEngine(), subscriptions)
     counts, findings = run(task, version=IndexWriter(tmp_path).publish([segment], [], {}), top=seed % 3)
     assert (counts.ratification_probes > 0, findings) == (True, [])
 
