@@ -49,6 +49,8 @@ def add_navigation(app: Sphinx, name: str, source: list[str]) -> None:
 
 def add_redirects(app: Sphinx, error: Exception | None) -> None:
     """Send visitors of the site's root to the index page, and those of a moved page to its new place."""
+    if error:
+        return  # the folders may not exist, and a second error would hide this one
     moved = tomllib.loads(Path(app.confdir, "moved.toml").read_text())
     redirects = {"index.md": f"{root_doc}.md"} | {f"docs/{old}": new for old, new in moved.items()}
     for old, new in redirects.items():
