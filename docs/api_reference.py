@@ -5,7 +5,10 @@ import pkgutil
 import re
 import textwrap
 from collections.abc import Iterator
+from datetime import timedelta
 from typing import Annotated, Any, get_args, get_origin
+
+import msgspec
 
 import tocsin
 
@@ -13,7 +16,18 @@ HEAD = """\
 # API reference
 
 `make docs` generates this page from the docstrings, which `help(tocsin.Matcher)` shows too. For examples, see
-[The library](python-api.md) and [The client](client.md). A name without a module is in `tocsin`."""
+[The library](python-api.md) and [The client](client.md). A name without a module is in `tocsin`.
+
+The signatures abbreviate these types:
+
+| Type | Stands for |
+|---|---|
+| `AnyPath`, `ConfigFile` | A path, as a string or a path object. A `ConfigFile` may be None. |
+| `EventInput` | A mapping, another [record](values.md#python-objects), or the text of a JSON object |
+| `Expression` | A parsed filter, as `from_event_pattern` returns and `format_filter` takes |
+| `Mode` | `'all'`, `'relaxed'` or `'threshold'` |
+| `Seed` | An integer or a string |
+| `Table` | A pandas DataFrame, or a table with Arrow's stream interface, such as those of PyArrow and Polars |"""
 
 SECTIONS = {
     "The library": "Matcher Match Alert Incident Explanation PredicateResult Limits set_analyser",
@@ -84,7 +98,8 @@ def _members(class_: type) -> Iterator[str]:
             wrappers.append(f"[`{name}`](#client{name})")
         elif isinstance(member, property | classmethod) or inspect.isfunction(member):
             yield f"#### `{class_.__name__}.{name}`"
-            yield "A property." if isinstance(member, property) else _signature(name, getattr(class_, name))
+            called = f"{class_.__name__}.{name}" if isinstance(member, classmethod) else name
+            yield "A property." if isinstance(member, property) else _signature(called, getattr(class_, name))
             yield from _paragraphs(inspect.getdoc(getattr(class_, name)) or "")
     if wrappers:
         yield f"#### Other methods of `{class_.__name__}`"
@@ -97,7 +112,7 @@ def _signature(name: str, value: Any) -> str:
         signature = inspect.signature(value)
     except ValueError:
         return ""
-    parameters = [_parameter(one) for one in signature.parameters.values() if one.name != "self"]
+    parameters = [_parameter(one, value) for one in signature.parameters.values() if one.name != "self"]
     text = str(inspect.Signature(parameters))
     if not inspect.isclass(value):
         text += f" -> {_type(signature.return_annotation)}"
@@ -121,8 +136,15 @@ class _Verbatim(str):
         return str(self)
 
 
-def _parameter(parameter: inspect.Parameter) -> inspect.Parameter:
-    default = _Verbatim("Limits()") if parameter.default == tocsin.Limits() else parameter.default
+def _parameter(parameter: inspect.Parameter, owner: Any) -> inspect.Parameter:
+    """Write the type and the default as a caller would."""
+    default = parameter.default
+    if default == tocsin.Limits():
+        default = _Verbatim("Limits()")
+    elif isinstance(default, timedelta):
+        default = _Verbatim(repr(default).removeprefix("datetime."))
+    elif repr(default) == "<factory>":
+        default = next(one.default_factory() for one in msgspec.structs.fields(owner) if one.name == parameter.name)
     return parameter.replace(annotation=_Verbatim(_type(parameter.annotation)), default=default)
 
 
