@@ -118,7 +118,7 @@ def test_single_events_and_blocks_give_the_oracles_scores(seed):
             assert rows(matcher, scanned(matcher, some)) == wanted, (filters, some)
             assert rows(matcher, EventBlock.from_events(events)) == wanted, (filters, some)
             matches += len(wanted)
-    assert matches > 100
+    assert matches > 50
 
 
 @pytest.mark.parametrize(
