@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.harness import Client, JobUnderTest, Topics
+from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.support.installation import PACKAGES, ROOT, copy_checkout, install_wheel, run
 
 pytestmark = pytest.mark.slow
@@ -56,9 +56,10 @@ def test_the_job_imports_nothing_from_the_working_directory(environment, broker,
     write_user_modules(tmp_path, "tocsin.py", "numpy.py", "pyarrow.py")
     job = JobUnderTest(broker.bootstrap_servers, Topics(), tmp_path)
     job.process.command = [environment / "bin" / "tocsin", "--config", "tocsin.toml", "run"]
+    job.environment["PYSPARK_PYTHON"] = str(environment / "bin" / "python")
     try:
-        job.process.start(PYSPARK_PYTHON=str(environment / "bin" / "python"))
-        job.process.await_ready(150)
+        job.start(wait=False)
+        job.process.await_ready(4 * PATIENCE)  # the job compiles the kernels first
         client = Client(broker.bootstrap_servers, job)
         client.subscribe({"s": {"filter": "a = 1"}})
         client.publish([{"a": 1}])

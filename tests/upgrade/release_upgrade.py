@@ -15,7 +15,6 @@ from benchmarks.support.releases import check_out, job_command
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tests.support.waiting import wait_for
-from tocsin.stream.commit import failpoints
 
 RELEASES = ["e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818"]
 WITHOUT_STATE_TOPIC = {"e1fd72c"}
@@ -38,8 +37,9 @@ def release(commit_id):
 def start_release(job, release):
     present = job.process.command
     job.process.command = job_command(job.settings, job.folder)
-    job.process.start(PYTHONPATH=str(release), **{failpoints.VARIABLE: str(job.folder / "failpoint")})
-    job.process.command = present
+    job.environment = {"PYTHONPATH": str(release)}
+    job.start(wait=False)
+    job.process.command, job.environment = present, {}
     job.process.await_ready(PATIENCE)
 
 
