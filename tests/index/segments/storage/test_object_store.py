@@ -352,7 +352,7 @@ class RemoteMachine(IndexDirectoryMachine):
         return IndexDirectory.of(new_url())
 
     def teardown(self) -> None:
-        for folder in Path(os.environ[CACHE_VARIABLE]).iterdir():
+        for folder in Path(os.environ[CACHE_VARIABLE]).glob("*"):  # the first download creates the cache
             shutil.rmtree(folder)
 
 
