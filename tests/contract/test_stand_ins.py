@@ -109,7 +109,7 @@ class Draw:
 def test_single_events_and_blocks_give_the_oracles_scores(seed):
     """Each index is small, so that no other subscription makes up for a pattern that was wrongly dropped."""
     draw, matches = Draw(seed), 0
-    for _ in range(25):
+    for _ in range(40):
         filters, records = [draw.filter() for _ in range(3)], [draw.record() for _ in range(5)]
         matcher, population = opened(*filters), numbered(map(parse_filter, filters))
         for some in (*([record] for record in records[:3]), [*records, records[0]]):
@@ -118,7 +118,7 @@ def test_single_events_and_blocks_give_the_oracles_scores(seed):
             assert rows(matcher, scanned(matcher, some)) == wanted, (filters, some)
             assert rows(matcher, EventBlock.from_events(events)) == wanted, (filters, some)
             matches += len(wanted)
-    assert matches > 50
+    assert matches > 100
 
 
 @pytest.mark.parametrize(
