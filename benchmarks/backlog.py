@@ -1,17 +1,21 @@
-"""Measure the whole job: its latency under a steady load, and how fast it drains a backlog.
+"""Measure the whole job: its start, its latency, how fast it drains a backlog, and what it costs while idle.
 
-Workload: the demo's flights (seed 2013) against generated subscriptions. Each contender gets its own broker and job on
-this machine: an empty Spark pipeline, the job in each commit mode, and a release. After a warm-up, the latency is
-measured at 1,000 events/s. The job then drains backlogs, while no generator or consumer runs.
+Workloads: ``flights`` has the demo's flights (seed 2013) and generated subscriptions, for each value of ``--top``.
+``many`` and ``few`` have event patterns without ranges, with 12.5 and 0.12 matches per event. Their output is checked.
 
-Command: ``python -m benchmarks.backlog [--top 1 10] [--commit driver tasks auto] [--release COMMIT]``
+Each contender gets its own broker and job on this machine: the job in each commit mode, a release, and either an empty
+Spark pipeline or, for the patterns, event-ruler in Kafka Streams. After a warm-up, the latency is measured at 1,000
+events/s. The job then drains backlogs, while no generator or consumer runs.
+
+Command: ``python -m benchmarks.backlog [--workload flights many few] [--contenders driver auto 0.5.0 streams]``
 """
 
 from __future__ import annotations
 
 import argparse
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from statistics import median
 from typing import NamedTuple
 
@@ -19,19 +23,25 @@ import msgspec
 import numpy as np
 from rich.console import Console
 
+from benchmarks.harness.empty_pipeline import pipeline_command
 from benchmarks.harness.flights import flights, running_job
+from benchmarks.harness.patterns import MATCHING_SHARES, OutputCheck, patterns
+from benchmarks.harness.streams_peer import peer_command
 from benchmarks.support import command, tables
-from benchmarks.support.releases import BASELINE, check_out
+from benchmarks.support.releases import RELEASES, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
-from benchmarks.support.samples import Samples, format_median, format_spread, mark_noise
+from benchmarks.support.samples import Samples, format_median, format_rounded, format_spread, mark_noise
 from benchmarks.support.timing import processor
 from tocsin.stream.apps.demo.workload import Workload
 
 RATE = 1_000
 WARM_UP_EVENTS = 150_000
-UPDATES = 15
+UPDATES = PAUSES = 15
 MODES = ("driver", "tasks", "auto")
-EMPTY = "empty"
+EMPTY, STREAMS = "empty", "streams"
+FLIGHTS = "flights"
+
+PATTERN_SETTINGS = ("job.top=0", "topics.partitions=4")
 
 
 class Effort(NamedTuple):
@@ -49,7 +59,7 @@ class Row(msgspec.Struct, frozen=True):
     Attributes
     ----------
     contender
-        `EMPTY`, a value of ``job.commit``, or the commit of a release.
+        `EMPTY`, `STREAMS`, a value of ``job.commit``, or a release.
     cpu_microseconds
         CPU time per event of the backlog, by kind of process.
     p50, p99
@@ -58,6 +68,16 @@ class Row(msgspec.Struct, frozen=True):
         The latency of an event that directly follows a new subscription, in an otherwise idle job.
     worker_megabytes
         The private memory of the largest worker, after the backlog.
+    megabytes
+        The memory of all the job's processes at that time.
+    start_seconds
+        The time from the start of the process to the first notification, with the subscriptions' first load.
+    pause_milliseconds
+        The latency of the first event after a pause.
+    idle_percent
+        The share of a core that the job and the broker use without any records.
+    matches
+        The matches per event, if the output was checked.
     """
 
     contender: str
@@ -68,29 +88,60 @@ class Row(msgspec.Struct, frozen=True):
     p99: Samples
     update_milliseconds: Samples
     worker_megabytes: float
+    megabytes: float = 0.0
+    start_seconds: float = 0.0
+    pause_milliseconds: Samples = []
+    idle_percent: Samples = []
+    matches: float = 0.0
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    """Run the benchmark, print the table and store the figures in ``benchmarks/results``."""
+    """Run the benchmark, print the tables and store the figures in ``benchmarks/results``."""
     options = _parse_options(argv)
     require_folder()
     console, rows = Console(), list[Row]()
     effort = Effort(options.subscriptions, options.events, options.seconds, options.rounds)
-    workload = flights(options.subscriptions, console)
-    jobs = [(contender, top) for top in options.top for contender in (options.release, *options.commit)]
-    for contender, top in [(EMPTY, 0), *jobs]:
-        rows.append(measure_job(workload, contender, top, effort, console))
-        write_json(RESULTS / "backlog.json", {"processor": processor(), **effort._asdict(), "rows": rows})
-    print(format_table(rows))
+    for name in options.workload:
+        if name == FLIGHTS:
+            measured = measure_flights(options.contenders, options.top, effort, console)
+        else:
+            measured = measure_patterns(name, options.contenders, effort, console)
+        first = len(rows)
+        for row in measured:
+            rows.append(row)
+            write_json(RESULTS / "backlog.json", {"processor": processor(), **effort._asdict(), "rows": rows})
+        if own := rows[first:]:
+            print(format_table(own) if name == FLIGHTS else format_comparison(own))
 
 
-def measure_job(workload: Workload, contender: str, top: int, effort: Effort, console: Console) -> Row:
+def measure_flights(contenders: Sequence[str], tops: Sequence[int], effort: Effort, console: Console) -> Iterator[Row]:
+    """Measure the contenders that can run the demo's flights."""
+    workload = flights(effort.subscriptions, console)
+    jobs = [(contender, top) for top in tops for contender in contenders if contender not in (EMPTY, STREAMS)]
+    for contender, top in [*([(EMPTY, 0)] if EMPTY in contenders else []), *jobs]:
+        yield measure_job(workload, contender, top, effort, console)
+
+
+def measure_patterns(name: str, contenders: Sequence[str], effort: Effort, console: Console) -> Iterator[Row]:
+    """Measure the contenders that match, on a workload of event patterns."""
+    workload = patterns(name, effort.subscriptions)
+    check = OutputCheck(workload)
+    for contender in contenders:
+        if contender != EMPTY:
+            yield measure_job(workload, contender, 0, effort, console, check)
+
+
+def measure_job(
+    workload: Workload, contender: str, top: int, effort: Effort, console: Console, check: OutputCheck | None = None
+) -> Row:
     """Start one contender, measure it and stop it."""
-    console.print("empty Spark pipeline" if contender == EMPTY else f"top {top}, {contender}")
-    release = None if contender in (EMPTY, *MODES) else check_out(contender)
-    settings = [f"job.top={top}", *([f"job.commit={contender}"] if contender in MODES else [])]
-    count, is_empty = effort.subscriptions, contender == EMPTY
-    with running_job(workload, count, console, *settings, release=release, empty=is_empty) as bench:
+    console.print(f"{contender}, top {top}" if top else contender)
+    command = {EMPTY: pipeline_command, STREAMS: partial(peer_command, workload.subscriptions)}.get(contender)
+    release = None if command or contender in MODES else check_out(RELEASES.get(contender, contender))
+    settings = [f"job.top={top}"] if check is None else [*PATTERN_SETTINGS]
+    settings += [f"job.commit={contender}"] if contender in MODES else []
+    with running_job(workload, effort.subscriptions, console, *settings, release=release, command=command) as bench:
+        start = bench.time_start()
         bench.load.burst(min(WARM_UP_EVENTS, effort.events))
         bench.job.await_lag(0)
         bench.load.steady(RATE, 2 * effort.seconds)
@@ -98,11 +149,31 @@ def measure_job(workload: Workload, contender: str, top: int, effort: Effort, co
         bench.job.await_lag(0)
         time.sleep(1)  # let the last notifications arrive
         p50, p99 = np.array([np.percentile(bench.clock.latencies(*one), [50, 99]) for one in intervals]).T.tolist()
+        pauses = bench.time_pauses(PAUSES)
         drains = [bench.drain(effort.events) for _ in range(effort.rounds)]
-        memory = max(worker.memory_full_info().uss for worker in bench.workers()) / 1e6
-        updates = [] if is_empty else bench.time_updates(UPDATES)
+        worker_bytes = max((worker.memory_full_info().uss for worker in bench.workers()), default=0)
+        megabytes = bench.megabytes()
+        if check is not None:
+            check.compare_records(bench)
+            check.compare_count(bench)
+        idle = [bench.measure_idle(effort.seconds / 2) for _ in range(effort.rounds)]
+        updates = [] if command else bench.time_updates(UPDATES)
     cpu = {kind: [1e6 * one.cpu_seconds[kind] / effort.events for one in drains] for kind in drains[0].cpu_seconds}
-    return Row(contender, top, [effort.events / one.seconds for one in drains], cpu, p50, p99, updates, memory)
+    return Row(
+        contender,
+        top,
+        events_per_second=[effort.events / one.seconds for one in drains],
+        cpu_microseconds=cpu,
+        p50=p50,
+        p99=p99,
+        update_milliseconds=updates,
+        worker_megabytes=worker_bytes / 1e6,
+        megabytes=megabytes,
+        start_seconds=start,
+        pause_milliseconds=pauses,
+        idle_percent=idle,
+        matches=0.0 if check is None else check.matches_per_event,
+    )
 
 
 def compare_rows(rows: Sequence[Row], show: Callable[[Samples], str]) -> list[list[str]]:
@@ -139,15 +210,37 @@ def format_table(rows: Sequence[Row]) -> str:
     return tables.format_figures(header, lines)
 
 
+def format_comparison(rows: Sequence[Row]) -> str:
+    """Return the figures of one workload of patterns as a Markdown table."""
+    header = [f"{format_rounded(rows[0].matches)} matches per event", "Backlog, events/s", "p50, ms", "p99, ms"]
+    header += ["After a pause, ms", "Idle, % of a core", "Start, s", "Memory, MB"]
+    names = {STREAMS: "Kafka Streams"} | {mode: f"Tocsin, `{mode}`" for mode in MODES}
+    lines = [
+        [
+            names.get(row.contender, f"Tocsin {row.contender}, `driver`"),
+            *cells,
+            *map(format_median, (row.pause_milliseconds, row.idle_percent)),
+            *map(format_rounded, (row.start_seconds, row.megabytes)),
+        ]
+        for row, cells in zip(rows, compare_rows(rows, format_spread), strict=True)
+    ]
+    return tables.format_figures(header, lines)
+
+
 def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = command.parser("benchmarks.backlog", __doc__)
+    parser.add_argument("--workload", nargs="+", choices=[FLIGHTS, *MATCHING_SHARES], default=[FLIGHTS])
     parser.add_argument("--subscriptions", type=command.count, default=100_000)
     parser.add_argument("--top", type=command.count, nargs="+", default=[1, 10], help="values of job.top")
-    parser.add_argument("--commit", nargs="+", choices=MODES, default=MODES, help="values of job.commit")
+    parser.add_argument(
+        "--contenders",
+        nargs="+",
+        default=[EMPTY, STREAMS, [*RELEASES][-1], *MODES],
+        help=f"values of job.commit, releases or commits, {EMPTY} and {STREAMS} (default: all, with the last release)",
+    )
     parser.add_argument("--events", type=command.count, default=600_000, help="size of a backlog")
     parser.add_argument("--seconds", type=command.amount, default=10.0, help="of each steady load")
     parser.add_argument("--rounds", type=command.count, default=3)
-    parser.add_argument("--release", default=BASELINE, metavar="COMMIT", help=f"the release (default: {BASELINE})")
     return parser.parse_args(argv)
 
 

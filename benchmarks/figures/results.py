@@ -19,10 +19,10 @@ from benchmarks.alerts.state import StateRow
 from benchmarks.bulk_load.report import Outcome
 from benchmarks.churn.run import Row as ChurnRow
 from benchmarks.dataframes.run import Row as FrameRow
+from benchmarks.support.java_peers import peer_java
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import RESULTS
 from benchmarks.support.timing import processor
-from benchmarks.throughput.contenders import peer_java
 from benchmarks.throughput.report import Row as LibraryRow
 from benchmarks.updates.latency import Row as LatencyRow
 from tocsin._distribution import VERSION

@@ -20,7 +20,7 @@ import pyarrow as pa
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tocsin.stream.base.config.query_names import EVENTS, group_of
-from tocsin.stream.base.config.settings import load_settings
+from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.driver.job import READY_FILE
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.client_config import spark_options
@@ -35,9 +35,9 @@ if TYPE_CHECKING:
 SAMPLE_EVERY = 50
 
 
-def pipeline_command(settings_file: Path) -> list[str]:
+def pipeline_command(_: Settings, folder: Path) -> list[str]:
     """Return the command that runs the pipeline, given that the checkout is on ``PYTHONPATH``."""
-    return [sys.executable, "-P", "-c", f"from {__name__} import main; main()", str(settings_file)]
+    return [sys.executable, "-P", "-c", f"from {__name__} import main; main()", str(folder / "tocsin.toml")]
 
 
 def main() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import re
 import signal
 import tempfile
@@ -15,7 +16,7 @@ from typing import NamedTuple
 import psutil
 from rich.console import Console
 
-from benchmarks.harness.job import BenchJob, loading_seconds
+from benchmarks.harness.job import BenchJob, Command, loading_seconds
 from benchmarks.harness.load import LatencyProbe, LoadGenerator
 from benchmarks.support import processes
 from tocsin.stream.apps.demo.workload import Workload, build_workload
@@ -23,6 +24,9 @@ from tocsin.stream.base.jvm.broker import Broker
 
 SEED = 2013
 EVENTS = 50_000
+
+FIRST_EVENTS = 100
+"""So many events have a match, and one that the empty pipeline samples."""
 
 GENERATED_PER_SECOND = 20_000
 """The approximate number of subscriptions generated per second, for the progress message."""
@@ -76,16 +80,47 @@ class RunningJob:
                     raise TimeoutError("the event after a new subscription gave no notification within 60 s")
             return list(map(float, probe.latencies(0, time.time())))
 
+    def time_start(self) -> float:
+        """Publish events, and return the seconds from the start of the process to the first notification."""
+        self.load.burst(FIRST_EVENTS)
+        if (first := self.clock.await_next(0, 60)) is None:
+            raise TimeoutError(f"the first {FIRST_EVENTS} events gave no notification within 60 s")
+        return first.arrived - self.job.started_at
+
+    def time_pauses(self, count: int) -> list[float]:
+        """Publish events after pauses of over a second; return the latencies of the first ones in milliseconds."""
+        latencies, rng = [], random.Random(SEED)
+        for _ in range(count):
+            time.sleep(1 + rng.random() / 2)  # at any phase of the job's polling
+            known = len(self.clock.arrivals)
+            self.load.burst(FIRST_EVENTS)
+            if (first := self.clock.await_next(known, 60)) is None:
+                raise TimeoutError(f"{FIRST_EVENTS} events after a pause gave no notification within 60 s")
+            latencies.append(1e3 * (first.arrived - first.published))
+        return latencies
+
+    def measure_idle(self, seconds: float) -> float:
+        """Return the percentage of a core that the job and the broker use while no other client runs."""
+        self.clock.close()
+        before = sum(self._cpu_seconds().values())
+        time.sleep(seconds)
+        return 100 * (sum(self._cpu_seconds().values()) - before) / seconds
+
+    def megabytes(self) -> float:
+        """Return the memory of the job's processes. Shared pages count once."""
+        return float(sum(one.memory_full_info().pss for one in self._members()) / 1e6)
+
     def _members(self) -> list[psutil.Process]:
         driver = psutil.Process(self.job.pid)
         return [driver, *processes.children_of(driver)]
 
     def _cpu_seconds(self) -> dict[str, float]:
-        driver, *others = self._members()
+        members = self._members()
+        jvms = [one for one in members if re.search("SparkSubmit|StreamsPeer", processes.command_of(one))]
         kinds = {
             "workers": self.workers(),
-            "JVM": [one for one in others if "SparkSubmit" in processes.command_of(one)],
-            "driver": [driver],
+            "JVM": jvms,
+            "driver": [one for one in members[:1] if one not in jvms],
             "broker": [psutil.Process(self.broker.pid)],
         }
         return {kind: sum(sum(one.cpu_times()[:2]) for one in found) for kind, found in kinds.items()}
@@ -107,7 +142,7 @@ def running_job(
     *settings: str,
     trace: Path | None = None,
     release: Path | None = None,
-    empty: bool = False,
+    command: Command | None = None,
 ) -> Iterator[RunningJob]:
     """Run a job with the workload's last ``count`` subscriptions, and the other arguments as in `BenchJob`."""
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name, Broker() as broker:
@@ -119,7 +154,7 @@ def running_job(
             trace=trace,
             patience=loading_seconds(count),
             release=release,
-            empty=empty,
+            command=command,
         )
         began = time.monotonic()
         job.subscribe(dict(list(workload.subscriptions.items())[-count:]))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -10,10 +11,9 @@ from typing import Self
 import msgspec
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from benchmarks.harness.empty_pipeline import pipeline_command
 from benchmarks.support.releases import ROOT, job_command
 from tocsin.stream.base.config.query_names import EVENTS, group_of
-from tocsin.stream.base.config.settings import load_settings
+from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.commit.trace import VARIABLE
 from tocsin.stream.driver.job_process import JobProcess
 from tocsin.stream.kafka import clients
@@ -24,6 +24,8 @@ from tocsin.stream.monitoring.reporter import MetricsRecord
 READY_SECONDS = 300.0
 MIN_LOAD_RATE = 1_000
 """The minimum load rate in subscriptions per second; a slower load times out."""
+
+Command = Callable[[Settings, Path], list[str]]
 
 
 def loading_seconds(subscriptions: int) -> float:
@@ -46,8 +48,8 @@ class BenchJob:
         The startup timeout in seconds.
     release
         The checkout of a release to run instead of the present code. It writes no metrics file.
-    empty
-        Run `benchmarks.harness.empty_pipeline` instead of the job.
+    command
+        Returns the command of another program to run instead of the job, given the settings and the folder.
     """
 
     def __init__(
@@ -58,8 +60,9 @@ class BenchJob:
         trace: Path | None = None,
         patience: float = READY_SECONDS,
         release: Path | None = None,
-        empty: bool = False,
+        command: Command | None = None,
     ) -> None:
+        self.started_at = 0.0
         self._patience = patience
         self._environment = {} if trace is None else {VARIABLE: str(trace)}
         self._metrics = folder / "metrics.jsonl"
@@ -80,10 +83,10 @@ class BenchJob:
         # Not in the repository, because a release's workers import from their working directory.
         self._process = JobProcess(self.settings, folder, working_folder=folder)
         if release is not None:
-            self._process.command = job_command(self.settings, folder)
+            self._process.command = [*job_command(self.settings, folder), *(f"--set={one}" for one in further)]
             self._environment["PYTHONPATH"] = str(release)
-        if empty:
-            self._process.command = pipeline_command(folder / "tocsin.toml")
+        if command is not None:
+            self._process.command = command(self.settings, folder)
             self._environment["PYTHONPATH"] = str(ROOT)
 
     def subscribe(self, bodies: dict[str, bytes]) -> None:
@@ -95,6 +98,7 @@ class BenchJob:
         producer.flush()
 
     def __enter__(self) -> Self:
+        self.started_at = time.time()
         self._process.start(**self._environment)
         self._process.await_ready(self._patience)
         return self

@@ -14,7 +14,6 @@ then answers each command on its standard input with one line of JSON:
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import subprocess
@@ -33,18 +32,15 @@ from benchmarks.support.contender_process import (
     start_module,
     start_program,
 )
+from benchmarks.support.java_peers import JDK_VARIABLE, peer_java
 from benchmarks.support.releases import ROOT
 from benchmarks.support.samples import SLOW_SECONDS
 from benchmarks.throughput.workloads import Peer, Workload
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.base.jvm.java import java_executable
 
 HERE = Path(__file__).parent
 JVM_OPTIONS = ("--add-modules=jdk.incubator.vector", "-XX:+UseParallelGC", "-Xms3g", "-Xmx3g", "-XX:+AlwaysPreTouch")
 """Lucene uses the Vector API if it is enabled. With a growing heap, page faults would count as matching time."""
-
-JDK_VARIABLE = "BENCH_JAVA_HOME"
-"""Names a JDK for the peers alone, so that the job can run on another."""
 
 Stage = Literal["matches", "notifications", "many", "call"]
 """A worker's path from record bytes to matches or to notification bytes; a library call for many events or for one."""
@@ -135,14 +131,6 @@ def _rust_command(name: Peer) -> list[str]:
     if subprocess.run(cargo, check=False).returncode:
         raise TocsinError(f"Cargo could not build {name}; its error is above, and --no-peers leaves it out")
     return [str(target / "release" / "peer-contender")]
-
-
-def peer_java() -> str:
-    """Return the Java that runs the peers."""
-    java = str(Path(os.environ[JDK_VARIABLE], "bin", "java") if JDK_VARIABLE in os.environ else java_executable())
-    if shutil.which(java) is None:
-        raise TocsinError(f"{java} does not exist; point {JDK_VARIABLE} at a JDK")
-    return java
 
 
 def _java_command(name: Peer) -> list[str]:

@@ -22,24 +22,8 @@ from tests.event_ruler.cases import Case, draw_case
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.imports.event_patterns import from_event_pattern
 from tocsin.schemas.semantics.reference import oracle
-from tocsin.stream.base.jvm import jars
+from benchmarks.support.java_peers import event_ruler_jars
 from tocsin.stream.base.jvm.java import java_executable
-
-JARS = [
-    jars.Jar(
-        "software.amazon.event.ruler",
-        "event-ruler",
-        "2.1.0",
-        "0de916a30048f996f129d05eb3dc6871c89a462f1377c876fd2d34f2e04152fe",
-    ),
-    jars.Jar(
-        "ch.randelshofer",
-        "fastdoubleparser",
-        "2.0.1",
-        "4242e2335299026524d331355a6cd75abdc38c8fed4402f25b5c7ce9d7668cc1",
-    ),
-]
-
 
 KNOWN_SEEDS = (261, 3030, 3969, 4747, 5346, 6950, 8465, 8999)
 """The seeds of patterns with several kinds of alternative for one field, on which the answers are known to differ."""
@@ -47,8 +31,7 @@ KNOWN_SEEDS = (261, 3030, 3969, 4747, 5346, 6950, 8465, 8999)
 
 def ask_event_ruler(cases: Sequence[Case]) -> list[list[bool] | None]:
     """Return event-ruler's answers for the events of each case, or None if it rejects the pattern."""
-    jackson = [jar for jar in jars.broker_jars() if jar.name.startswith("jackson-")]
-    class_path = pathsep.join(map(str, [*jars._fetch(JARS, None), *jackson]))
+    class_path = pathsep.join(map(str, event_ruler_jars()))
     texts = [[json.dumps(one) for one in (case.pattern, *case.events)] for case in cases]
     command = [java_executable(), "-XX:TieredStopAtLevel=1", "-cp", class_path, Path(__file__).with_name("Judge.java")]
     lines = subprocess.run(command, input=json.dumps(texts), stdout=subprocess.PIPE, text=True, check=True).stdout

@@ -1,0 +1,96 @@
+"""The workloads that the job shares with its peer, and the check of their notifications."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from datetime import UTC, datetime
+from typing import Any
+
+import msgspec
+from confluent_kafka import Message
+
+from benchmarks.harness.flights import RunningJob
+from benchmarks.throughput.workloads import SEED, flights_without_ranges
+from tocsin import Matcher
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.apps.demo.workload import Workload
+from tocsin.stream.base.common.offsets import Offsets, distance
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.ranges import read_range
+
+MATCHING_SHARES = {"many": 1.0, "few": 0.01}
+"""By workload, the share of the patterns whose day of the week exists."""
+
+_WRITE_MARKERS_SECONDS = 1.0
+
+
+def patterns(name: str, count: int) -> Workload:
+    """Return event patterns without ranges, which suit event-ruler, and flights without keys."""
+    workload, rng = flights_without_ranges(count, random.Random(SEED)), random.Random(SEED)
+    subscriptions = {}
+    for number, body in enumerate(workload.bodies()):
+        if rng.random() >= MATCHING_SHARES[name]:
+            body["event_pattern"]["weekday"] = ["none"]
+        subscriptions[f"s{number:06d}"] = msgspec.json.encode(body)
+    flights = list(map(dict, workload.events))
+    return Workload(flights, (), list(map(msgspec.json.encode, flights)), (), subscriptions)
+
+
+class OutputCheck:
+    """Compares a contender's notifications with the answers of a `Matcher`."""
+
+    def __init__(self, workload: Workload) -> None:
+        matcher = Matcher()
+        matcher.add_many({id_: msgspec.json.decode(body) for id_, body in workload.subscriptions.items()})
+        self._matches = dict(zip(workload.bodies, matcher.match_many(workload.bodies), strict=True))
+        self.matches_per_event = sum(map(len, self._matches.values())) / len(self._matches)
+
+    def compare_records(self, bench: RunningJob) -> None:
+        """Publish each event once more, and fail unless exactly the expected records are committed."""
+        topics = bench.job.settings.topics
+        with _written(bench, topics.event_topics[0]) as events, _written(bench, topics.notifications) as found:
+            bench.load.burst(len(self._matches))
+            bench.job.await_lag(0)
+            time.sleep(_WRITE_MARKERS_SECONDS)
+        expected = Counter(record for event in events for record in self._notifications(event))
+        records = Counter((one.key(), msgspec.json.encode(msgspec.json.decode(one.value() or b""))) for one in found)
+        if records != expected:
+            missing, wrong = expected - records, records - expected
+            example = next(iter(missing or wrong))
+            raise TocsinError(f"{missing.total():,} notifications are missing and {wrong.total():,} wrong: {example}")
+
+    def compare_count(self, bench: RunningJob) -> None:
+        """Fail unless the whole run has written about as many records as expected. Markers take offsets too."""
+        topics = bench.job.settings.topics
+        events, written = (distance({}, _ends(bench, topic)) for topic in (topics.event_topics[0], topics.notifications))
+        counts = list(map(len, self._matches.values()))
+        expected = events // len(counts) * sum(counts) + sum(counts[: events % len(counts)])
+        if written < expected:
+            raise TocsinError(f"{expected:,} notifications were expected, and the topic has only {written:,} offsets")
+
+    def _notifications(self, event: Message) -> Iterator[tuple[bytes, bytes]]:
+        time = datetime.fromtimestamp(event.timestamp()[1] / 1000, UTC).isoformat(timespec="milliseconds")
+        reference: dict[str, Any] = {"topic": event.topic(), "partition": event.partition(), "offset": event.offset()}
+        reference |= {"key": None, "time": time.replace("+00:00", "Z")}
+        for rank, match in enumerate(self._matches[event.value() or b""], 1):
+            value = {"subscription": match.id, "score": match.score, "rank": rank, "event": reference, "labels": {}}
+            yield match.id.encode(), msgspec.json.encode(value)
+
+
+@contextmanager
+def _written(bench: RunningJob, topic: str) -> Iterator[list[Message]]:
+    """Yield a list that receives the records which are committed to a topic during the block."""
+    records, start = list[Message](), _ends(bench, topic)
+    yield records
+    for partition, end in _ends(bench, topic).items():
+        with closing(read_range(clients.reader(bench.job.settings), topic, partition, start[partition], end)) as parts:
+            records += (record for part in parts for record in part)
+
+
+def _ends(bench: RunningJob, topic: str) -> Offsets:
+    with clients.BrokerMetadata(bench.job.settings) as ends:
+        return ends.of(topic)

@@ -1,0 +1,54 @@
+"""The job's peer: AWS's event-ruler in Kafka Streams. It has no updates, and so no causality."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from benchmarks.support.java_peers import event_ruler_jars, peer_java
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.query_names import EVENTS, group_of
+from tocsin.stream.base.config.settings import Settings
+from tocsin.stream.base.jvm import jars
+
+MAIN_CLASS = "StreamsPeer"
+
+KAFKA_STREAMS = jars.Jar(
+    "org.apache.kafka", "kafka-streams", "4.1.1", "e554318dbc2b07461f714be32bb324744ba993eb7a49f938792beff577d7044b"
+)
+
+
+def peer_command(subscriptions: Mapping[str, bytes], settings: Settings, folder: Path) -> list[str]:
+    """Compile the peer in a folder, and return the command that runs it on the job's topics and consumer group.
+
+    Each subscription must be an ``event_pattern``.
+    """
+    rules = folder / "rules"
+    with rules.open("w", encoding="utf-8") as lines:
+        for id_, body in subscriptions.items():
+            pattern = msgspec.json.decode(body)["event_pattern"]
+            print(id_, _count_conditions(pattern), msgspec.json.encode(pattern).decode(), sep="\t", file=lines)
+    clients = [jar for jar in jars.broker_jars() if jar.name.startswith(("kafka-clients", "slf4j-api", "lz4-java"))]
+    class_path = os.pathsep.join(map(str, [folder, *jars._fetch([KAFKA_STREAMS], None), *event_ruler_jars(), *clients]))
+    java, source = peer_java(), Path(__file__).with_name(f"{MAIN_CLASS}.java")
+    compiler = [java, "-m", "jdk.compiler/com.sun.tools.javac.Main", "-cp", class_path, "-d", str(folder), str(source)]
+    if subprocess.run(compiler, check=False).returncode:
+        raise TocsinError(f"{source.name} could not be compiled; the error is above, and the peer needs a JDK")
+    properties = {
+        "bootstrap.servers": settings.kafka.bootstrap_servers,
+        "application.id": group_of(settings, EVENTS),
+        "state.dir": folder / "state",
+    }
+    topics = settings.topics.event_topics[0], settings.topics.notifications
+    pairs = (f"{name}={value}" for name, value in properties.items())
+    return [java, "-XX:+UseParallelGC", "-cp", class_path, MAIN_CLASS, str(rules), *topics, *pairs]
+
+
+def _count_conditions(pattern: Mapping[str, Any]) -> int:
+    """Return the score that the job gives a match of this pattern."""
+    return sum(_count_conditions(value) if isinstance(value, dict) else 1 for value in pattern.values())

@@ -1,0 +1,42 @@
+"""The Java that runs other libraries, and the jars of AWS's event-ruler."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.jvm import jars
+from tocsin.stream.base.jvm.java import java_executable
+
+JDK_VARIABLE = "BENCH_JAVA_HOME"
+"""Names a JDK for the peers alone, so that the job can run on another."""
+
+EVENT_RULER = [
+    jars.Jar(
+        "software.amazon.event.ruler",
+        "event-ruler",
+        "2.1.0",
+        "0de916a30048f996f129d05eb3dc6871c89a462f1377c876fd2d34f2e04152fe",
+    ),
+    jars.Jar(
+        "ch.randelshofer",
+        "fastdoubleparser",
+        "2.0.1",
+        "4242e2335299026524d331355a6cd75abdc38c8fed4402f25b5c7ce9d7668cc1",
+    ),
+]
+
+
+def peer_java() -> str:
+    """Return the Java that runs the peers."""
+    java = str(Path(os.environ[JDK_VARIABLE], "bin", "java") if JDK_VARIABLE in os.environ else java_executable())
+    if shutil.which(java) is None:
+        raise TocsinError(f"{java} does not exist; point {JDK_VARIABLE} at a JDK")
+    return java
+
+
+def event_ruler_jars() -> list[Path]:
+    """Return event-ruler's class path, downloading what is missing."""
+    return [*jars._fetch(EVENT_RULER, None), *(jar for jar in jars.broker_jars() if jar.name.startswith("jackson-"))]
