@@ -41,7 +41,8 @@ MODES = ("driver", "tasks", "auto")
 EMPTY, STREAMS = "empty", "streams"
 FLIGHTS = "flights"
 
-PATTERN_SETTINGS = ("job.top=0", "topics.partitions=4")
+PATTERN_SETTINGS = ("job.top=0", "topics.partitions=4", "job.metrics_interval_seconds=5")
+"""Apart from the partitions, these restore the defaults of the job."""
 
 
 class Effort(NamedTuple):

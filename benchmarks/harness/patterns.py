@@ -66,7 +66,9 @@ class OutputCheck:
     def compare_count(self, bench: RunningJob) -> None:
         """Fail unless the whole run has written about as many records as expected. Markers take offsets too."""
         topics = bench.job.settings.topics
-        events, written = (distance({}, _ends(bench, topic)) for topic in (topics.event_topics[0], topics.notifications))
+        events, written = (
+            distance({}, _ends(bench, topic)) for topic in (topics.event_topics[0], topics.notifications)
+        )
         counts = list(map(len, self._matches.values()))
         expected = events // len(counts) * sum(counts) + sum(counts[: events % len(counts)])
         if written < expected:

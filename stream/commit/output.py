@@ -35,12 +35,14 @@ from bisect import bisect_right
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import partial
 from itertools import accumulate
 from typing import NamedTuple
 
 import pyarrow as pa
 
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets, at_least, covers, distance
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings
@@ -104,6 +106,28 @@ class CommitResult(NamedTuple):
     seconds: float
     dead_letters: Counter[tuple[str, str]]
     past_retention: Mapping[str, int] = {}
+
+
+@dataclass
+class _Attempt:
+    """How far the commit of a micro-batch is, and what is left to try if the brokers are too slow.
+
+    Attributes
+    ----------
+    parts
+        The rows that are not committed yet.
+    spacing
+        The most events between two of their commit boundaries, or 0 if there is no limit.
+    refine
+        Matches those events again with closer boundaries; None if that cannot help.
+    failures
+        The timeouts of the current part since it became impossible to make it smaller.
+    """
+
+    parts: TransactionParts
+    spacing: int
+    refine: Callable[[], Batches] | None
+    failures: int = 0
 
 
 class TransactionalOutput(TransactionalProducer):
@@ -186,22 +210,25 @@ class TransactionalOutput(TransactionalProducer):
         began, letters, budget = time.monotonic(), Counter[tuple[str, str]](), self.budget
         end = at_least(end, self.committed)  # a query that catches up must not rewind the group
         limits = self._settings.job.max_matches_at_once, budget.timeout * PART_OF_TIMEOUT
-        parts, spacing, failures = TransactionParts(batches, end, *limits), budget.boundary_events, 0
         demand, past_retention = self._demands.of_batches(spool.expand(iter(batches))), Counter[str]()
-        while not parts.done:
-            if self._commit_part(parts, spacing, demand, is_last=failures > 0):
-                letters, failures = letters + self._writer.letters, 0
+        attempt = _Attempt(TransactionParts(batches, end, *limits), budget.boundary_events, refine)
+        while not (parts := attempt.parts).done:
+            if self._commit_part(parts, attempt.spacing, demand, is_last=attempt.failures > 0):
+                letters += self._writer.letters
                 past_retention += self._writer.past_retention
+                attempt.failures = 0
                 parts.accept()
             elif parts.is_divisible:
                 parts.shorten(budget.limit)
-            elif refine is not None and not (spacing == 1 and parts.boundary):
-                parts, spacing = TransactionParts(refine(), end, *limits), budget.boundary_events
-                refine = None if spacing <= 1 else refine
-            elif (failures := failures + 1) == LAST_ATTEMPTS:
-                places = [(*self._source.locate(slot), offset) for slot, offset in parts.boundary.items()]
-                content = describe_output(*places[0]) if places else "the output of a micro-batch"
-                raise overdue_error(self._settings, self.name, content, parts.size)
+            elif attempt.refine is not None and not (attempt.spacing == 1 and parts.boundary):
+                attempt.parts = TransactionParts(attempt.refine(), end, *limits)
+                attempt.spacing = budget.boundary_events
+                if attempt.spacing <= 1:
+                    attempt.refine = None
+            else:
+                attempt.failures += 1
+                if attempt.failures == LAST_ATTEMPTS:
+                    raise self._overdue_part(parts)
         return CommitResult(time.monotonic() - began, letters, past_retention)
 
     def commit_rows(self, part: Sequence[Row]) -> Counter[tuple[str, str]]:
@@ -278,16 +305,16 @@ class TransactionalOutput(TransactionalProducer):
 
     def _commit_part(self, parts: TransactionParts, spacing: int, demand: Demand, is_last: bool) -> bool:
         """Write a part in a transaction of its own. Return False if the brokers were too slow."""
-        rows: Iterator[Row] = iter(())
+        batches: Iterator[pa.RecordBatch] = iter(())
 
         def fill() -> None:
-            nonlocal rows
-            self._writer.write(rows := parts.rows(self.budget.limit))
+            nonlocal batches
+            self._writer.write_batches(batches := parts.batches(self.budget.limit))
             self._add_offsets(parts.offsets, parts.size)
 
         with self._busy:
             if not self._transact(fill, is_last, demand):
-                deque(rows, 0)  # a full queue can end the attempt before the end of the part is known
+                deque(batches, 0)  # a full queue can end the attempt before the end of the part is known
                 events = max(1, distance(self.committed, parts.offsets))
                 self.budget.record_timeout(parts.size, events, parts.is_divisible, spacing)
                 return False
@@ -296,6 +323,11 @@ class TransactionalOutput(TransactionalProducer):
             self._record_commit(parts.offsets)
             self._reach("committed")
         return True
+
+    def _overdue_part(self, parts: TransactionParts) -> TocsinError:
+        places = [(*self._source.locate(slot), offset) for slot, offset in parts.boundary.items()]
+        content = describe_output(*places[0]) if places else "the output of a micro-batch"
+        return overdue_error(self._settings, self.name, content, parts.size)
 
     def _commit_slice(self, rows: Sequence[Row], size: int, progress: Progress | None, is_last: bool) -> bool:
         """Write rows in a transaction of their own. Return False if the brokers were too slow."""

@@ -10,19 +10,22 @@ from contextlib import suppress
 from itertools import islice
 
 import msgspec
+import pyarrow as pa
+import pyarrow.compute as pc
 from confluent_kafka import KafkaError, KafkaException, Producer
 
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.destination_checks import DestinationChecks, FailedRecords, Gate
+from tocsin.stream.kafka.bulk_produce import BulkProducer
 from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record, header_bytes
 from tocsin.stream.kafka.encoding.alert_log import split_message
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.original_records import Original, decode_original, split_forwarded
 from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row
+from tocsin.stream.kafka.formats.transaction_parts import Row, rows_of
 from tocsin.stream.kafka.output_topics import OutputTopics, describe_removal, generate_key
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topic_descriptions import Rejection
@@ -34,6 +37,15 @@ GRACE_SECONDS = 0.2
 
 OVERLAP_BYTES = 250_000
 """Offsets are sent while this much is unacknowledged. Behind more, their request could time out under a quota."""
+
+COLUMN_BACKLOG_BYTES = 8_000_000
+"""A column waits while about this much is unacknowledged. Columns are queued much faster than brokers take them."""
+
+QUEUED_RECORD_BYTES = 200
+"""The memory that librdkafka needs for a record, besides its key and value."""
+
+ROOM_SECONDS = 0.01
+"""The wait before the producer's queue is looked at again."""
 
 WATCH_SECONDS = 1.0
 """While records are unacknowledged, their destinations are looked up at this interval."""
@@ -81,6 +93,7 @@ class RecordWriter:
         self._alert_log = alert_topic_of(settings)
         self._topics = topics
         self._producer = producer
+        self._bulk = BulkProducer.of(producer) if settings.kafka.bulk_produce and not settings.job.forwards else None
         self._gates: dict[str, Gate] = {}
         self._reports = FailedRecords() if reports is None else reports
         self._watched_at = 0.0
@@ -98,6 +111,16 @@ class RecordWriter:
             self._producer.flush(WATCH_SECONDS)  # serves the reports
         return self.checks.blame(self._reports)
 
+    def write_batches(self, batches: Iterable[pa.RecordBatch]) -> list[Row]:
+        """Like `write`, but hand plain notifications to the producer a column at a time."""
+        others: list[Row] = []
+        for batch in batches:
+            if self._bulk is not None and self._is_plain(batch):
+                self._write_column(self._bulk, batch)
+            else:
+                others += self.write(rows_of(batch))
+        return others
+
     def write(self, part: Iterable[Row]) -> list[Row]:
         """Produce the rows that are records, in order, and return the others."""
         others: list[Row] = []
@@ -113,7 +136,6 @@ class RecordWriter:
                     try:
                         produce(topic, value, key)
                     except BufferError:
-                        self._producer.poll(0.1)
                         self.send(topic, key, value, [])
                 elif kind == forwarded:
                     self._forward(key, value)
@@ -146,6 +168,36 @@ class RecordWriter:
         finally:
             self.waited += time.monotonic() - began
 
+    def _is_plain(self, batch: pa.RecordBatch) -> bool:
+        """Return whether all rows are notifications that their topic takes as they are."""
+        kinds, keys, values = batch.columns
+        if not batch.num_rows or (kinds.to_numpy() != Kind.NOTIFICATION).any():
+            return False
+        if keys.null_count and self._topics.needs_key(self._notifications):
+            return False
+        sizes = pc.add(pc.binary_length(keys).fill_null(0), pc.binary_length(values))
+        return bool(pc.max(sizes).as_py() <= self._topics.record_bytes[self._notifications])
+
+    def _write_column(self, bulk: BulkProducer, batch: pa.RecordBatch) -> None:
+        _, keys, values = batch.columns
+        backlog = COLUMN_BACKLOG_BYTES // (batch.nbytes // batch.num_rows + QUEUED_RECORD_BYTES)
+        while len(values):
+            while len(self._producer) > backlog:
+                self._await_room()
+            queued = bulk.produce(self._notifications, keys, values)
+            keys, values = keys[queued:], values[queued:]
+            if len(values):
+                self._await_room()
+        self._producer.poll(0)
+
+    def _await_room(self) -> None:
+        """Let the producer send some of its queue, without waiting for ``linger.ms``."""
+        if (began := time.monotonic()) > self.deadline:
+            raise Overdue from None
+        self._producer.flush(ROOM_SECONDS)
+        self._watch()
+        self.waited += time.monotonic() - began
+
     def _produce(
         self, topic: str, key: bytes | None, value: bytes | None, headers: Headers, partition: int, millis: int = 0
     ) -> None:
@@ -153,11 +205,7 @@ class RecordWriter:
             try:
                 self._producer.produce(topic, value, key, partition=partition, timestamp=millis, headers=headers)
             except BufferError:
-                if (began := time.monotonic()) > self.deadline:
-                    raise Overdue from None
-                self._producer.poll(0.1)
-                self._watch()
-                self.waited += time.monotonic() - began
+                self._await_room()
             except KafkaException as exception:
                 self._reports.add(topic, exception.args[0])
                 raise

@@ -312,8 +312,7 @@ class PartitionOutput:
         else:  # a transaction cannot end inside an event
             self._writer.checks.extend(demand)
         producing = time.monotonic()
-        for batch in self._held:
-            self._summary += self._writer.write(rows_of(batch))
+        self._summary += self._writer.write_batches(self._held)
         self._held = []
         self._part.seconds += time.monotonic() - producing
         self.outcome.seconds += time.monotonic() - began

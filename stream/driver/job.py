@@ -32,7 +32,7 @@ from tocsin.stream.spark.gateway import suppress_if_jvm_exited
 from tocsin.stream.spark.kernel_cache import ensure_compiled
 from tocsin.stream.spark.probe import JvmProbe
 from tocsin.stream.spark.scheduler import Scheduler
-from tocsin.stream.spark.session import spark_session
+from tocsin.stream.spark.session import JvmLaunch, launching_jvm, spark_session
 from tocsin.stream.spark.shims import active_session, gateway_of
 from tocsin.stream.state.startup.config_checks import check_host, check_settings
 from tocsin.stream.state.startup.preparation import Preparation
@@ -86,6 +86,7 @@ class Job:
             waiting_for_store(context.log),  # only now, so that a mistyped address fails quickly
             self._locks() as lock,
             Endpoint(settings.metrics.listen, context.instruments, context.state) as endpoint,
+            launching_jvm(settings) as launch,  # meanwhile, the checks mostly wait for the brokers
         ):
             lock.record_endpoint(endpoint.url)
             if endpoint.url is not None:
@@ -98,7 +99,7 @@ class Job:
                 if not context.stop.requested:
                     blockages = BlockageWatch(context)
                     with context.counts, polling("blockage-watch", blockages.poll, blockages.interval):
-                        self._run(ends, damage)
+                        self._run(ends, damage, launch)
 
     @contextmanager
     def _locks(self) -> Iterator[FolderLock]:
@@ -123,22 +124,22 @@ class Job:
         context.state.enter("compiling kernels")
         ensure_compiled(self._settings.job.engine, log_to_file(self._settings), context.stop, context.log)
 
-    def _run(self, ends: clients.BrokerMetadata, damage: str | None) -> None:
+    def _run(self, ends: clients.BrokerMetadata, damage: str | None, launch: JvmLaunch | None) -> None:
         context = self._context
         if self._settings.job.standby:
             standby = StandbyRun(context, ends, damage)
-            with self._spark() as (spark, jvm):
+            with self._spark(launch) as (spark, jvm):
                 standby.run(spark, jvm)
             return
         prepared = Preparation(self._settings, context.place, context.checkpoint, ends, context.log, damage).prepare()
-        with closing(ActiveRun(context, ends, prepared)) as active, self._spark() as (spark, _):
+        with closing(ActiveRun(context, ends, prepared)) as active, self._spark(launch) as (spark, _):
             active.match(spark, Tenure())
 
     @contextmanager
-    def _spark(self) -> Iterator[tuple[SparkSession, JvmProbe]]:
+    def _spark(self, launch: JvmLaunch | None) -> Iterator[tuple[SparkSession, JvmProbe]]:
         self._context.enter_state("starting Spark")
         is_borrowed = active_session() is not None
-        spark = spark_session(self._settings, self._context.log)
+        spark = spark_session(self._settings, self._context.log, launch)
         gateway = gateway_of(spark)
         try:
             if (page := spark.sparkContext.uiWebUrl) is not None:

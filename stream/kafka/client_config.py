@@ -80,7 +80,9 @@ def transactional_producer(settings: Settings, name: str) -> Configuration:
         # it, and a transaction can then wait indefinitely for that broker as its coordinator.
         "metadata.recovery.strategy": "none",
     }
-    configuration, timeout = failover | producer(settings), settings.job.transaction_timeout_ms
+    # Larger batches halve the brokers' work. No record waits for this timer, because each commit flushes the queue.
+    batching = {"linger.ms": 100}
+    configuration, timeout = failover | batching | producer(settings), settings.job.transaction_timeout_ms
     if settings.job.forwards:  # a key keeps the partition that its consumers expect from Java's producer
         configuration["partitioner"] = JAVA_PARTITIONER
     return configuration | {

@@ -128,7 +128,11 @@ class OutputTopics:
 
     def key_for(self, topic: str, headers: Headers) -> tuple[bytes | None, Headers]:
         """Return the key and headers for a record without a key. A compacted topic rejects it, so it gets one."""
-        return generate_key(headers) if topic in self._compacted else (None, headers)
+        return generate_key(headers) if self.needs_key(topic) else (None, headers)
+
+    def needs_key(self, topic: str) -> bool:
+        """Return whether a topic is known to reject a record without a key."""
+        return topic in self._compacted
 
     def adapt_to(self, error: KafkaError) -> None:
         """Prepare for the retry of an aborted transaction, in case a topic rejected a record without a key."""

@@ -1,26 +1,27 @@
-"""The passes that match one micro-batch of events on the workers, and their Spark plans."""
+"""The passes that match one micro-batch of events on the workers."""
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
 
-from tocsin.stream.base.common.offsets import Offsets, SourceTopics
+from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.commit.task_rows import Finish
 from tocsin.stream.kafka.formats import spool
 from tocsin.stream.queries.batches import QueryBatches
-from tocsin.stream.queries.shard_pass import match_shards
-from tocsin.stream.queries.worker_pass import Rows, map_partitions, run_passes
-from tocsin.stream.workers.matcher import MatchTask, match_batches
-from tocsin.stream.workers.topic_dispatch import match_by_topic
+from tocsin.stream.queries.pass_planner import PassPlanner
+from tocsin.stream.queries.worker_pass import Rows, run_passes
+from tocsin.stream.workers.matcher import MatchTask
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
+
+Planner = Callable[["DataFrame", MatchTask, Offsets, Finish | None], "DataFrame"]
 
 
 @dataclass(frozen=True, eq=False)
@@ -37,6 +38,8 @@ class MatchPasses:
         The parameters of its tasks.
     cleaner
         Empties the query's spool.
+    planner
+        Builds the query's plans.
     """
 
     query: QueryBatches
@@ -45,29 +48,29 @@ class MatchPasses:
     end: Offsets
     task: MatchTask
     cleaner: spool.Cleaner = field(default_factory=spool.Cleaner)
+    planner: PassPlanner = field(default_factory=PassPlanner)
 
-    def each(self, finish: Finish | None = None) -> Iterator[Rows]:
-        """Run passes until no task postpones the micro-batch, and yield the rows of each; see `run_passes`."""
-        plan = partial(self._plan, finish)
+    def each(self, finish: Finish) -> Iterator[Rows]:
+        """Run passes whose tasks commit until none postpones the micro-batch, and yield the rows of each."""
+        return self._run(self.planner.plan_for_tasks, finish)
+
+    def last(self, finish: Finish | None = None) -> Rows:
+        """Return the rows of the first pass that no task postpones, for the driver to commit."""
+        return deque(self._run(self.planner.plan_for_driver, finish), 1)[0]
+
+    def _run(self, planner: Planner, finish: Finish | None) -> Iterator[Rows]:
+        plan = partial(self._plan, planner, finish)
         for results in run_passes(self.frame, self._reread, plan, self.query.progress, self.query.say):
             if finish is None:
                 self.cleaner.end_pass(results)
             yield results
 
-    def last(self, finish: Finish | None = None) -> Rows:
-        """Return the rows of the first pass that no task postpones."""
-        return deque(self.each(finish), 1)[0]
-
     def _reread(self) -> DataFrame:
         return self.query.reread.frame(self.frame.sparkSession, self.batch, self.end)
 
-    def _plan(self, finish: Finish | None, frame: DataFrame) -> DataFrame:
+    def _plan(self, planner: Planner, finish: Finish | None, frame: DataFrame) -> DataFrame:
         """Build the plan for one pass, after deleting the previous pass's spool files."""
         task = msgspec.structs.replace(self.task, boundary_events=self.query.output.budget.boundary_events)
         if finish is None:  # otherwise nothing is spooled
             self.cleaner.begin_pass(task.spool.folder)
-        several = len(SourceTopics.of(task.topic).names) > 1
-        if task.shards > 1:
-            return match_shards(frame, task, len(self.end), sorted(self.end) if several else None, finish)
-        function = partial(match_by_topic if several else match_batches, task)
-        return map_partitions(frame, function if finish is None else partial(finish, function))
+        return planner(frame, task, self.end, finish)

@@ -29,6 +29,7 @@ from tocsin.stream.monitoring.retention import RetentionLog
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import BatchFunction
 from tocsin.stream.queries.event_query import EventBatches
+from tocsin.stream.queries.index_versions import FullWait, IndexVersions, LocalPins, Pins, StorePins, Wait
 from tocsin.stream.queries.recent_records import RecentRecords
 from tocsin.stream.queries.reread import Rereader
 from tocsin.stream.queries.subscription_query import SubscriptionBatches
@@ -41,11 +42,11 @@ from tocsin.stream.workers.indexer import IndexTask
 from tocsin.stream.workers.matcher import MatchTask
 from tocsin.stream.workers.task_progress import REPORTS_PER_STALL
 
-SUBSCRIPTIONS_PAUSE_MS, EVENTS_PAUSE_MS = 50, 10
-"""Each query's polling interval while its topic is idle.
+SUBSCRIPTIONS_PAUSE_MS, EVENTS_PAUSE_MS = 150, 100
+"""Each query's pause after a poll that found no records. A query with records does not pause.
 
-Every poll costs CPU on the driver and the broker. Events are polled often to keep latency low; polling subscriptions
-as often would take CPU away from matching.
+Spark cannot wait for records, and a poll takes several requests. These pauses set the CPU time of an idle job and its
+brokers, and the longest extra delay of the first record.
 """
 
 
@@ -197,28 +198,20 @@ class QueryPlans:
             keeps_unmatched=self.settings.topics.unmatched is not None,
             report_seconds=stall_seconds / REPORTS_PER_STALL,
         )
-        if self.pin is not None:
-            self.pin.take(prepared.progress.version)
-        if self._wait_limit is not None:
-            self._wait_limit.activate()
         batches = EventBatches(
-            checkpoint,
-            Rereader(self.settings, topic, checkpoint),
-            prepared.events_output,
-            prepared.progress,
-            self.metrics,
-            self.say,
-            task,
-            self._acknowledged_end(),
-            job.causality_timeout_seconds,
-            tasks,
-            size,
+            checkpoint=checkpoint,
+            reread=Rereader(self.settings, topic, checkpoint),
+            output=prepared.events_output,
+            progress=prepared.progress,
+            metrics=self.metrics,
+            say=self.say,
+            task=task,
+            tasks=tasks,
+            size=size,
             counts=self.counts,
-            barrier=prepared.state.barrier,
-            wait_limit=self._wait_limit,
+            versions=self._index_versions(checkpoint),
             alerts=self.alerts,
             findings=FindingLog(self.settings, self.say),
-            pin=self.pin,
             retention=RetentionLog(self.say),
         )
         prepared.events_output.topics.destinations.sleep = prepared.progress.sleep  # which a stop interrupts
@@ -240,6 +233,18 @@ class QueryPlans:
         if (seconds := self.settings.subscriptions.max_wait_seconds) is None:
             return None
         return WaitLimit(seconds, self.place.address, self.prepared.progress, self.prepared.state.barrier, self.say)
+
+    def _index_versions(self, checkpoint: Path) -> IndexVersions:
+        progress, barrier = self.prepared.progress, self.prepared.state.barrier
+        pins: Pins = LocalPins(self.place.address, checkpoint)
+        if self.pin is not None:
+            self.pin.take(progress.version)
+            pins = StorePins(self.pin)
+        wait: Wait = FullWait(progress, barrier, self.settings.job.causality_timeout_seconds, self.say)
+        if self._wait_limit is not None:
+            self._wait_limit.activate()
+            wait = self._wait_limit
+        return IndexVersions(progress, self._acknowledged_end(), wait, pins)
 
     def _acknowledged_end(self) -> AcknowledgedEnd:
         table, prepared = self.settings.subscriptions, self.prepared

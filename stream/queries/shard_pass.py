@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial, reduce
 from typing import TYPE_CHECKING
 
@@ -22,7 +22,12 @@ if TYPE_CHECKING:
 
 
 def match_shards(
-    frame: DataFrame, task: MatchTask, partitions: int, slots: Sequence[int] | None = None, finish: Finish | None = None
+    frame: DataFrame,
+    task: MatchTask,
+    partitions: int,
+    slots: Sequence[int] | None = None,
+    finish: Finish | None = None,
+    wrap: Callable[[WorkerFunction], WorkerFunction] = lambda function: function,
 ) -> DataFrame:
     """Build a plan that produces the same records as unsharded matching.
 
@@ -42,6 +47,8 @@ def match_shards(
         The slots of all partitions, if the micro-batch spans several topics.
     finish
         Wraps the merging tasks, if they may commit.
+    wrap
+        Changes the form of their output.
     """
     shards = [Shard(number, task.shards) for number in range(task.shards)]
     candidates = shard_candidates if slots is None else shard_candidates_by_topic
@@ -54,7 +61,7 @@ def match_shards(
     target = "place" if slots is None else _position_in(slots)
     gathered = repartition_by_id(reduce(lambda left, right: left.union(right), matched), partitions, target)
     ordered = gathered.sortWithinPartitions(*(gathered[name] if up else gathered[name].desc() for name, up in ORDER))
-    return ordered.mapInArrow(checked(second), rows.SPARK_SCHEMA)
+    return ordered.mapInArrow(checked(wrap(second)), rows.SPARK_SCHEMA)
 
 
 def _position_in(slots: Sequence[int]) -> Column:

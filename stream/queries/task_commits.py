@@ -35,6 +35,9 @@ SMALL_BYTES = 4_000_000
 INITIAL_EVENT_BYTES = 1_000.0
 """The output that is expected of an event until a micro-batch has been measured."""
 
+MEMORY_EVENTS = 1_000
+"""When the output per event falls, the previous estimate weighs as much as this many events."""
+
 HEAD_START_PASSES = 4
 """After a task was fenced, its successor's head start over speculative copies, in durations of that pass.
 
@@ -51,7 +54,6 @@ _outcome_decoder = msgspec.msgpack.Decoder(Outcome)
 class _Progress:
     """What the passes of one micro-batch have committed. ``failures`` counts by slot, since its last commit."""
 
-    events: int
     summaries: Rows = field(default_factory=list)
     outcomes: list[Outcome] = field(default_factory=list)
     failures: Counter[int] = field(default_factory=Counter)
@@ -82,18 +84,19 @@ class TaskCommits:
         self._claim = claim
         self._group = clients.group_reader(settings, output.name)
         self._inline_bytes = min(inline_bytes, 2 * SMALL_BYTES) if settings.job.commit == "auto" else 0
+        self._limit = partial(limit_output, self._inline_bytes)
         self._event_bytes = INITIAL_EVENT_BYTES
 
     def driver_limit(self, end: Offsets) -> Finish | None:
         """Return the limit on each task's output if the driver should try to commit this micro-batch, or None."""
         expected = self._events(end) * self._event_bytes
-        return partial(limit_output, self._inline_bytes) if expected < self._inline_bytes / 2 else None
+        return self._limit if expected < self._inline_bytes / 2 else None
 
     def is_within_limit(self, results: Rows, end: Offsets) -> bool:
         """Return whether a pass with the `driver_limit` has returned all its output, and learn from its size."""
         if rows.values_of(results, Kind.OVERFLOW):
             return False
-        self._event_bytes = sum(batch.nbytes for batch in results) / self._events(end)
+        self._learn(results, sum(batch.nbytes for batch in results))
         return True
 
     def commit(self, passes: MatchPasses, end: Offsets, marker: Callable[[], Rows] = list) -> tuple[Rows, CommitResult]:
@@ -107,7 +110,7 @@ class TaskCommits:
         TocsinError
             Another job has taken over, or a partition's transaction failed repeatedly.
         """
-        progress = _Progress(self._events(end))
+        progress = _Progress()
         source, committed = SourceTopics(self._settings.topics.event_topics), self._output.committed
         start = {source.locate(slot): committed.get(slot, 0) for slot in end}
         with self._output.delegated(), watching_tasks(self._group, start, self._output.budget):
@@ -118,6 +121,12 @@ class TaskCommits:
 
     def _events(self, end: Offsets) -> int:
         return max(1, distance(self._output.committed, end))
+
+    def _learn(self, summaries: Rows, size: int) -> None:
+        """Update the expected output of an event. Too low an estimate costs a second pass, so it falls gradually."""
+        if events := rows.total_counts(summaries).records:  # offsets can also be markers and aborted records
+            average = (MEMORY_EVENTS * self._event_bytes + size) / (MEMORY_EVENTS + events)
+            self._event_bytes = max(size / events, average)
 
     def _committing(self, progress: _Progress, end: Offsets) -> Finish:
         # Each pass serializes the plan again, with the offsets, head starts and budget that `_settle` has changed.
@@ -141,7 +150,7 @@ class TaskCommits:
             self._output.keep_alive()  # under load the supervisor may never find the producer free
         else:  # the tasks have succeeded, so they left only transaction markers and aborted records
             self._output.commit(marker(), end)
-        self._event_bytes = sum(outcome.size for outcome in progress.outcomes) / progress.events
+        self._learn(progress.summaries, sum(outcome.size for outcome in progress.outcomes))
         letters = sum((Counter(outcome.letters) for outcome in progress.outcomes), Counter[tuple[str, str]]())
         seconds = max((outcome.seconds for outcome in progress.outcomes), default=0.0)
         past_retention = sum((Counter(outcome.past_retention) for outcome in progress.outcomes), Counter[str]())

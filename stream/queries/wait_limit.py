@@ -70,6 +70,11 @@ class WaitLimit:
             )
         self._overdue = end
 
+    def try_wait(self, subscriptions_end: Callable[[], Offsets]) -> bool:
+        """Call `wait`, which never fails for lack of progress."""
+        self.wait(subscriptions_end)
+        return True
+
     def choose_version(self, latest: Callable[[], int]) -> int:
         """Return ``latest()`` if that is complete, or else the version before the replacement.
 

@@ -15,6 +15,7 @@ from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.commit.task_rows import WorkerFunction
 from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats.packed_rows import unpack
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.spark.cluster import has_checked_workers
 from tocsin.stream.spark.shims import is_timestamp_overflow
@@ -103,7 +104,7 @@ def _attempt_passes(
     spare_passes = DEAD_WORKER_PASSES
     while True:
         try:
-            results: Rows = plan(frame).toArrow().to_batches()
+            results = list(unpack(plan(frame).toArrow().to_batches()))
         except Exception as error:  # Py4J's and PySpark's errors have no common base class
             if is_timestamp_overflow(str(error)):
                 say("a record's timestamp is not in milliseconds and overflows in Spark; rereading its micro-batch")

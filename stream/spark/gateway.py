@@ -44,6 +44,13 @@ def launch(conf: SparkConf, output: IO[bytes]) -> JavaGateway:
     return launch_gateway(conf, output, SigtermIgnoringPopen)
 
 
+def kill_jvm(gateway: JavaGateway) -> None:
+    """End a JVM from `launch` that has no Spark context, and so nothing to clean up."""
+    gateway.close()
+    gateway.proc.kill()
+    gateway.proc.communicate()
+
+
 def jvm_exit_code(gateway: JavaGateway, seconds: float = 0.0) -> int | None:
     """Return the JVM's exit code (negative for a signal), or None if it is still running after ``seconds``."""
     process: subprocess.Popen[bytes] | None = gateway.proc

@@ -5,7 +5,9 @@ from __future__ import annotations
 import logging
 import os
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -25,7 +27,7 @@ from tocsin.stream.base.jvm.token_handler import token_handler_jars
 from tocsin.stream.spark import daemon, shims
 from tocsin.stream.spark.cluster import cluster_settings, send_kernels
 from tocsin.stream.spark.environment import is_local, is_submitted, spark_environment
-from tocsin.stream.spark.gateway import launch
+from tocsin.stream.spark.gateway import kill_jvm, launch
 from tocsin.stream.spark.running_session import apply_settings
 from tocsin.stream.spark.scratch import create_scratch, socket_folder
 from tocsin.stream.spark.submitted import MASTER, NAME, submitted_settings
@@ -49,7 +51,45 @@ _OF_THE_LAUNCHER = (
 LOG = logging.getLogger("tocsin.spark")
 
 
-def spark_session(settings: Settings, say: LogFunction = LOG.warning) -> SparkSession:
+class JvmLaunch:
+    """Launches Spark's JVM in the background. Until `spark_session` uses it, it connects to nothing and runs nothing.
+
+    Raises
+    ------
+    TocsinError
+        Java is missing, or a jar cannot be downloaded.
+    """
+
+    def __init__(self, settings: Settings) -> None:
+        self.log = log_to_file(settings)
+        self.conf = _configure(settings, self.log)  # in this thread, because it changes the environment
+        self._is_used = False
+        thread = ThreadPoolExecutor(1, "jvm-launch")
+        self._gateway = thread.submit(lambda: shims.running_gateway() or _launch(self.conf, output_file(self.log)))
+        thread.shutdown(wait=False)
+
+    def take_gateway(self) -> JavaGateway:
+        """Wait for the JVM, and take over the duty to end it. Raises what the launch has raised."""
+        self._is_used = True
+        return self._gateway.result()
+
+    def close(self) -> None:
+        """End a JVM that was launched in vain."""
+        if not self._is_used and self._gateway.exception() is None:
+            kill_jvm(self._gateway.result())
+
+
+@contextmanager
+def launching_jvm(settings: Settings) -> Iterator[JvmLaunch | None]:
+    """Launch the JVM during a block that calls `spark_session` later, unless this process has one already."""
+    if is_submitted() or shims.running_gateway() is not None:
+        yield None
+        return
+    with closing(JvmLaunch(settings)) as jvm:
+        yield jvm
+
+
+def spark_session(settings: Settings, say: LogFunction = LOG.warning, jvm: JvmLaunch | None = None) -> SparkSession:
     """Start Spark, or apply the job's settings to this process's active session and return that.
 
     Spark logs to ``job.log_file``. The JVM's raw output goes to a file next to it. Under ``spark-submit``, both go
@@ -61,16 +101,17 @@ def spark_session(settings: Settings, say: LogFunction = LOG.warning) -> SparkSe
         The job's settings. The ``[spark]`` table is applied to Tocsin's own Spark settings by `with_overrides`.
     say
         Logs the settings that an active session does not let the job change.
+    jvm
+        The JVM, if it was launched in advance with the same settings.
 
     Raises
     ------
     TocsinError
         Java is missing, a jar cannot be downloaded, or Spark fails to start. The last includes the end of the log.
     """
-    jars = [*connector_jars(), *token_handler_jars(settings)]
     if (spark := shims.active_session()) is None:
-        spark = _start(settings, jars)
-    elif fixed := _adopt(spark, settings, jars):
+        spark = _start(jvm or JvmLaunch(settings))
+    elif fixed := _adopt(spark, settings, _jars(settings)):
         say(f"warning: Spark is already running, so these settings of the job do not apply: {', '.join(fixed)}")
     if not is_local(str(spark.sparkContext.master)):
         send_kernels(spark.sparkContext, settings.job.engine)
@@ -86,22 +127,31 @@ def _adopt(spark: SparkSession, settings: Settings, jars: list[Path]) -> list[st
     return apply_settings(spark, {name: own[name] for name in own.keys() - _OF_THE_LAUNCHER} | overrides, jars)
 
 
-def _start(settings: Settings, jars: list[Path]) -> SparkSession:
-    from pyspark import SparkContext
-    from pyspark.sql import SparkSession
+def _jars(settings: Settings) -> list[Path]:
+    return [*connector_jars(), *token_handler_jars(settings)]
 
-    log = log_to_file(settings)
+
+def _configure(settings: Settings, log: Path) -> SparkConf:
+    """Return the configuration of a new Spark, and give this process the environment that goes with it."""
+    jars = _jars(settings)
     overrides, submitted = resolve_table("spark", settings.spark), submitted_settings() if is_submitted() else {}
     values = with_overrides(spark_settings(settings, jars, create_scratch(), [*overrides, *submitted]), overrides)
     if is_submitted():
         values = with_submitted(values, submitted)
         shims.add_to_class_path(jars)
     _set_environment(spark_environment(values) | _log_variables(log))
-    conf = _conf(values)
+    return _conf(values)
+
+
+def _start(jvm: JvmLaunch) -> SparkSession:
+    from pyspark import SparkContext
+    from pyspark.sql import SparkSession
+
+    log = jvm.log
     try:
-        gateway = shims.running_gateway() or _launch(conf, output_file(log))
+        gateway = jvm.take_gateway()
         with shims.keep_signal_handlers():
-            context = SparkContext(conf=conf, gateway=gateway)
+            context = SparkContext(conf=jvm.conf, gateway=gateway)
             shims.silence_accumulator_server(context)
             return SparkSession(context)
     except Exception as error:  # py4j, PySpark and the operating system each raise their own

@@ -9,7 +9,7 @@ import logging
 import signal
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import IO, TYPE_CHECKING, Any
@@ -34,6 +34,9 @@ OVERFLOW = "overflows when converting to Spark's microsecond-precision Timestamp
 
 ARGUMENT_TYPES = (pa.binary(), pa.int64(), pa.binary())
 ArrowFunction = Callable[[Iterator[tuple[pa.Array, ...]]], Iterator[pa.Array]]
+Batches = Iterator[pa.RecordBatch]
+
+_MAP_ARGUMENT = "tocsin.pass"
 
 
 # Differences between the versions
@@ -268,6 +271,64 @@ def set_read_limit(query: StreamingQuery, limit: int) -> bool:
         getattr(execution, "uniqueSources_$eq")(limits.updated(limits.head()._1(), rows))
         return True
     return False
+
+
+def set_code_generation(frame: DataFrame, is_enabled: bool) -> None:
+    """Choose whether a micro-batch runs as generated code. Each streaming query has a session of its own.
+
+    Spark generates the source of each projection in every task, only to look it up in its cache. For a few thousand
+    records, interpreting it is faster.
+    """
+    with optional_hook("small micro-batches take longer"):
+        frame.sparkSession.conf.set("spark.sql.codegen.factoryMode", "FALLBACK" if is_enabled else "NO_CODEGEN")
+
+
+class ReusableMap:
+    """``mapInArrow`` for many frames with the same column names. It sends its function to the JVM only once.
+
+    The function takes a text before its batches. Each frame has its own, which reaches the tasks as a local property.
+    """
+
+    def __init__(self, function: Callable[[str, Batches], Batches], schema: str) -> None:
+        self._function = function
+        self._schema = schema
+        self._call: Any = None
+
+    def apply(self, frame: DataFrame, argument: str) -> DataFrame:
+        """Return the mapped frame. The same thread must run it, before it calls this method again."""
+        with optional_hook("each micro-batch takes longer to plan"):
+            session = frame.sparkSession
+            if _has_pinned_threads(session):
+                if self._call is None:
+                    self._call = self._register(frame)
+                mapped = frame._jdf.mapInArrow(self._call, False, None)
+                session.sparkContext.setLocalProperty(_MAP_ARGUMENT, argument)
+                return type(frame)(mapped, session)
+        return frame.mapInArrow(partial(self._function, argument), self._schema)
+
+    def _register(self, frame: DataFrame) -> Any:
+        from pyspark.sql.functions import col, pandas_udf
+        from pyspark.util import PythonEvalType
+
+        function = partial(_call_with_property, self._function)
+        udf = pandas_udf(function, self._schema, PythonEvalType.SQL_MAP_ARROW_ITER_UDF)  # type: ignore[call-overload]
+        return udf(*map(col, frame.columns))._jc
+
+
+def _call_with_property(function: Callable[[str, Batches], Batches], batches: Batches) -> Batches:
+    from pyspark import TaskContext
+
+    context = TaskContext.get()
+    if context is None or (argument := context.getLocalProperty(_MAP_ARGUMENT)) is None:
+        raise RuntimeError(f"the task lacks the local property {_MAP_ARGUMENT}")
+    return function(argument, batches)
+
+
+def _has_pinned_threads(spark: SparkSession) -> bool:
+    """Return whether each Python thread has one thread of the JVM. Otherwise a local property can reach another job."""
+    from py4j.clientserver import ClientServer
+
+    return isinstance(gateway_of(spark), ClientServer)
 
 
 @contextmanager

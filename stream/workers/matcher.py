@@ -59,7 +59,7 @@ BOUNDARY_BYTES = 2_000_000
 
 
 def match_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-    """Match one partition of a micro-batch.
+    """Match one partition of a micro-batch, or several that follow each other in the input.
 
     Parameters
     ----------
@@ -91,7 +91,7 @@ def run_batches(run: MatchRun, batches: Iterator[pa.RecordBatch]) -> Iterator[pa
     """Match the uncommitted events and yield the rows that ``run`` produces for them."""
     with receiving(run.task.index, run.task.version, run.task.manifest, run.shard):
         snapshot = index_reader(run.task.index, run.task.engine).at(run.task.version, run.shard)
-    for batch in batches:
+    for batch in _time_reads(batches, run.counts):
         pending = _not_committed(run.task, batch)
         millis = pending.column("millis").to_numpy()
         run.millis.append(millis[(millis >= 0) & (millis <= LAST_MILLIS)])  # others would distort the latency
@@ -185,6 +185,14 @@ class MatchRun:
             yield rows.boundary_row(dict(zip(partitions[last].tolist(), (offsets[last] + 1).tolist(), strict=True)))
 
 
+def _time_reads(batches: Iterator[pa.RecordBatch], counts: rows.Counts) -> Iterator[pa.RecordBatch]:
+    started = perf_counter_ns()
+    for batch in batches:
+        counts.read_ns += perf_counter_ns() - started
+        yield batch
+        started = perf_counter_ns()
+
+
 def _not_committed(task: MatchTask, batch: pa.RecordBatch) -> pa.RecordBatch:
     """Drop the events that an earlier run has committed. Usually there are none."""
     partitions, place = np.unique(batch.column("partition").to_numpy(), return_inverse=True)
@@ -194,7 +202,7 @@ def _not_committed(task: MatchTask, batch: pa.RecordBatch) -> pa.RecordBatch:
 
 
 def _by_partition(batch: pa.RecordBatch) -> list[pa.RecordBatch]:
-    """Return the runs of records that have the same partition. A task of Spark has only one."""
+    """Return the runs of records that have the same partition."""
     bounds = run_bounds(batch.column("partition").to_numpy()).tolist() if batch.num_rows else []
     return [batch.slice(start, stop - start) for start, stop in pairwise(bounds)]
 

@@ -13,10 +13,10 @@ from tocsin.stream.state.startup.preparation import StartupState
 def test_an_old_call_may_omit_a_collaborator_or_pass_none():
     barrier, required = Barrier(), [Mock() for _ in range(9)]
     batches = EventBatches(*required, None, size=None, barrier=barrier)
-    assert (batches.tasks, batches.barrier, batches.size.limit) == (None, barrier, 20_000)
-    assert replace(batches, causality_timeout=1.0).size is batches.size
+    assert (batches.tasks, batches.versions.wait.barrier, batches.size.limit) == (None, barrier, 20_000)
+    assert replace(batches, say=print).size is batches.size
     batches.end_idle_round()
-    batches.subscriptions_end.assert_not_called()
+    batches.versions.subscriptions_end.assert_not_called()
 
 
 def test_the_state_of_an_old_call_neither_verifies_nor_maintains():

@@ -19,12 +19,11 @@ from confluent_kafka.admin import AdminClient, NewPartitions
 
 from tests.e2e.exchange import Exchange
 from tests.e2e.harness import PATIENCE, quiet, running_job
-from tests.support.local import local
 from tests.support.pinned import pinned_before
 from tests.support.waiting import wait_for
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.segments.manifest import latest, versions
-from tocsin.index.segments.storage.directory import IndexDirectory
+from tocsin.index.segments.pins import unpin_all
 from tocsin.index.updates.rebuilds.garbage import collect
 from tocsin.index.updates.rebuilds.merge import merge
 from tocsin.index.updates.rebuilds.merge_policy import MergePlan
@@ -138,7 +137,7 @@ def test_a_timed_out_batch_stops_the_job_and_is_replayed_even_if_its_pinned_vers
 
     index, checkpoint = job.folder / "index", job.checkpoints[0]
     owner, (batch, _) = query_identity(checkpoint), last_batches(checkpoint)
-    local(IndexDirectory.of(index).pin(owner, batch)).unlink()
+    unpin_all(index)
     pinned_before(index, owner, batch, MISSING)
     job.start()
     exchange.check()

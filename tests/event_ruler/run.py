@@ -18,11 +18,11 @@ from os import pathsep
 from pathlib import Path
 from typing import Any
 
+from benchmarks.support.java_peers import event_ruler_jars
 from tests.event_ruler.cases import Case, draw_case
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.imports.event_patterns import from_event_pattern
 from tocsin.schemas.semantics.reference import oracle
-from benchmarks.support.java_peers import event_ruler_jars
 from tocsin.stream.base.jvm.java import java_executable
 
 KNOWN_SEEDS = (261, 3030, 3969, 4747, 5346, 6950, 8465, 8999)

@@ -12,3 +12,9 @@ def pinned_before(directory: AnyPath | IndexDirectory, owner: str, batch: int, v
     layout = IndexDirectory.of(directory)
     files.make_folder(layout.pins_of(owner))
     assert files.create_exclusive(layout.pin(owner, batch), checked_json.encode(Pin(version=version)))
+
+
+def version_of_batch(handler, batch):
+    """Let the event query's handler choose and pin the version of a micro-batch."""
+    with handler.versions.for_batch(batch) as pinned:
+        return pinned.version

@@ -119,7 +119,7 @@ def run_task_commits(self: TaskCommits, match: Match, end: Offsets) -> tuple[lis
 
     if (limit := self.driver_limit(end)) is not None and self.is_within_limit(results := match(limit, None), end):
         return results, self._output.commit(results, end)
-    progress = _Progress(self._events(end))
+    progress = _Progress()
     with self._output.delegated():
         match(self._committing(progress, end), partial(self._settle, progress))
     return self._complete(progress, end, list)

@@ -10,6 +10,7 @@ from typing import Any
 
 from tocsin.index.segments.manifest import EMPTY
 from tocsin.stream.queries.batch_size import BatchSize
+from tocsin.stream.queries.index_versions import FullWait, IndexVersions, LocalPins
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import StateStore
@@ -71,8 +72,16 @@ def _state_in_memory(output: Any, writer: Any) -> SubscriptionState:
 
 def _for_event_batches(given: Arguments) -> Arguments:
     logs = dict.fromkeys(("counts", "findings", "retention"), _NoLog())
-    unused = dict.fromkeys(("tasks", "wait_limit", "pin"))
-    return {"size": BatchSize(), "barrier": Barrier(), "alerts": _NoAlerts(), **logs, **unused}
+    versions = given.get("versions") or _local_versions(given)
+    return {"size": BatchSize(), "versions": versions, "alerts": _NoAlerts(), "tasks": None, **logs}
+
+
+def _local_versions(given: Arguments) -> IndexVersions:
+    if missing := [name for name in ("subscriptions_end", "causality_timeout") if name not in given]:
+        raise TypeError(f"missing a required argument: {missing[0]!r}")
+    wait = FullWait(given["progress"], given.get("barrier") or Barrier(), given["causality_timeout"], given["say"])
+    pins = LocalPins(getattr(given["task"], "index", ""), given["checkpoint"])
+    return IndexVersions(given["progress"], given["subscriptions_end"], wait, pins)
 
 
 def _for_subscription_batches(given: Arguments) -> Arguments:

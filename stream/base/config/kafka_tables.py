@@ -41,6 +41,13 @@ class Kafka(msgspec.Struct, frozen=True, kw_only=True):
         dict[str, str],
         Meta(description="Extra properties for Spark's Java client. They override those translated from kafka.client."),
     ] = {}
+    bulk_produce: Annotated[
+        bool,
+        Meta(
+            description="Whether the job passes many notifications to librdkafka in one call, which relies on "
+            "internals of confluent-kafka. It does so only with versions for which that has been checked."
+        ),
+    ] = True
 
 
 class Topics(msgspec.Struct, frozen=True, kw_only=True):

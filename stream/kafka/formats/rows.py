@@ -70,6 +70,8 @@ class Kind(IntEnum):
     """key: an event's; value: the rest of its record. From a shard, the value is empty if it is only counted."""
     WARNING = 29
     """value: a text for the driver to log."""
+    PACKED = 96
+    """value: batches of rows as an Arrow IPC stream; see `formats.packed_rows`."""
     OVERFLOW = 97
     """Replaces the rest of an output that is too large to return to the driver."""
     OUTCOME = 98
@@ -109,6 +111,7 @@ class Counts(msgspec.Struct):
     ratification_ns: int = 0
     ratification_probes: int = 0
     unmatched: int = 0
+    read_ns: int = 0
 
     def add(self, other: Counts) -> None:
         """Add another task's counts to these."""

@@ -6,7 +6,7 @@ import sys
 import time
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from itertools import islice, pairwise
+from itertools import chain, islice, pairwise
 from typing import NamedTuple
 
 import msgspec
@@ -76,7 +76,7 @@ class TransactionParts:
     Attributes
     ----------
     offsets
-        The source offsets to commit with the current part; valid once `rows` is exhausted.
+        The source offsets to commit with the current part; valid once `batches` is exhausted.
     size, boundary
         The bytes of the part's values, and the offsets of the boundary after its last record; valid likewise.
     done
@@ -100,10 +100,14 @@ class TransactionParts:
 
     @property
     def is_divisible(self) -> bool:
-        """Whether the current part has a boundary between two records; valid once `rows` is exhausted."""
+        """Whether the current part has a boundary between two records; valid once `batches` is exhausted."""
         return bool(self._sizes) and self._sizes[0] < self.size
 
     def rows(self, most_bytes: int = sys.maxsize) -> Iterator[Row]:
+        """Yield the rows of `batches`."""
+        return chain.from_iterable(map(rows_of, self.batches(most_bytes)))
+
+    def batches(self, most_bytes: int = sys.maxsize) -> Iterator[pa.RecordBatch]:
         """Yield the rows of the current part that become records, from its beginning."""
         if self._taken:
             self._rest = islice(_runs(self._batches), self._accepted, None)
@@ -115,7 +119,7 @@ class TransactionParts:
             if run.boundary is None:
                 if run.kind in RECORD_KINDS:  # an import has a row of another kind for each subscription
                     self.size += run.rows.column(2).total_values_length
-                    yield from rows_of(run.rows)
+                    yield run.rows
                 continue
             self.offsets |= run.boundary
             if self.size > (self._sizes[-1] if self._sizes else 0):

@@ -2,6 +2,7 @@
 
 from unittest.mock import patch
 
+from tests.support.pinned import version_of_batch
 from tests.support.stream.alerting_job import COOLDOWN
 from tocsin.stream.alerts import policy_versions
 from tocsin.stream.base.config.query_names import alert_topic_of
@@ -28,7 +29,7 @@ def test_a_replayed_batch_with_an_older_version_does_not_hide_the_first_policy(j
     job = job_with()
     job.subscribe({"plain": {"filter": "x = 2"}})
     job.publish(0, {"x": 2})
-    job.start().handler._pinned_version(1)  # the run ends before it commits this batch
+    version_of_batch(job.start().handler, 1)  # the run ends before it commits this batch
     job.subscribe({"first": COOLDOWN})
     job.start(keeps_folders=True).batch()
     job.publish(0, {"x": 1})

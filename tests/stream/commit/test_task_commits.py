@@ -298,6 +298,21 @@ def test_auto_leaves_small_output_to_the_driver(job, monkeypatch, spool_bytes, i
     assert ("task.committed" in places, "events.produced" in places) == (in_tasks, not in_tasks)
 
 
+def test_auto_expects_no_less_output_after_transaction_markers_or_a_few_small_events(job):
+    commits, backlog = job.start("auto").commits, {0: 3_000}
+
+    def learn(events, size):
+        summary = rows.struct_row(rows.COUNTS, rows.Counts(events))
+        assert commits.is_within_limit([rows.record_batch(rows.NOTIFICATION, [b""], [bytes(size)]), summary], {0: 4})
+
+    learn(100, 250_000)
+    for events in [0] * 2_000 + [1] * 10:
+        learn(events, 0)
+    assert commits.driver_limit(backlog) is None
+    learn(5_000, 0)
+    assert commits.driver_limit(backlog) is not None
+
+
 def test_a_transaction_that_keeps_failing_stops_the_job_with_a_remedy(job, broker):
     run = job.start("tasks")
     set_topic_config(broker.bootstrap_servers, job.settings.topics.notifications, "max.message.bytes", "100")

@@ -285,7 +285,7 @@ def test_transaction_ends_at_the_first_boundary_after_a_quarter_of_its_timeout(
 
 def test_producer_is_polled_while_a_large_part_is_written(broker: Broker, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tocsin.stream.commit.record_writer.ROWS_PER_POLL", 2)
-    output(broker).commit([notification("a")] * 5, {0: 5})
+    output(broker).commit([pa.concat_batches([notification("a")] * 5)], {0: 5})
     assert broker.polls == 3
 
 
@@ -298,7 +298,7 @@ def test_a_full_queue_is_waited_for(broker: Broker) -> None:
     made = output(broker)
     broker.fail("produce", BufferError(), BufferError(), None)
     made.commit([notification("a")], {0: 5})
-    assert broker.calls == ["begin", *["produce n a", "poll"] * 2, "produce n a", "offsets e:0:5", "commit"]
+    assert broker.calls == ["begin", *["produce n a"] * 3, "offsets e:0:5", "commit"]
     assert len(broker.records) == 1
 
 

@@ -12,8 +12,10 @@ from typing import Any, cast
 import pyarrow as pa
 import pytest
 
+from tests.support.pinned import version_of_batch
 from tocsin.index.segments.manifest import IndexGone, latest, publish, versions
-from tocsin.index.segments.pins import pinned_versions
+from tocsin.index.segments.pins import pinned_versions, pins
+from tocsin.index.segments.storage.directory import IndexDirectory
 from tocsin.index.updates.rebuilds.garbage import collect
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.stream.commit.output import CommitResult
@@ -44,14 +46,25 @@ def test_batch_pins_the_merged_version_not_the_superseded_one(tmp_path: Path) ->
     batches = _batches(index, tmp_path / "events")
     publish(index, latest(index).successor([]))
     collect(index, superseded=0.0)
-    assert batches._pinned_version(0) == 2
+    assert version_of_batch(batches, 0) == 2
     assert pinned_versions(index) == {2}
+
+
+def test_a_pin_is_kept_while_its_version_is_the_latest(tmp_path):
+    index = tmp_path / "index"
+    IndexWriter(index).publish([], ["nobody"], {0: 1})
+    batches = _batches(index, tmp_path / "events")
+    assert [version_of_batch(batches, number) for number in range(3)] == [1, 1, 1]
+    assert pins(index) == [IndexDirectory.of(index).pin("query", 0)]
+    publish(index, latest(index).successor([]))
+    assert version_of_batch(batches, 3) == 2
+    assert pins(index) == [IndexDirectory.of(index).pin("query", 3)]
 
 
 def test_removed_index_is_detected_before_matching(tmp_path: Path) -> None:
     batches = _batches(tmp_path / "index", tmp_path / "events")
     with pytest.raises(IndexGone, match="removed or replaced while it was in use: version 1 had been published"):
-        batches._pinned_version(0)
+        version_of_batch(batches, 0)
     assert versions(tmp_path / "index") == []
 
 
@@ -85,7 +98,7 @@ def test_each_pass_starts_with_an_empty_spool(tmp_path: Path, monkeypatch: pytes
     output = SimpleNamespace(
         covers=lambda end: False,
         committed={},
-        budget=SimpleNamespace(boundary_events=None),
+        budget=SimpleNamespace(boundary_events=0, recent_cause=""),
         commit=lambda answers, end, *_: committed.extend(spool.expand(iter(answers))) or CommitResult(0.0, Counter()),
     )
     metrics = SimpleNamespace(matched=lambda *args, **kwargs: None)

@@ -8,6 +8,7 @@ import pyarrow as pa
 import pytest
 
 from tests.stream.queries.test_subscription_query import Frame
+from tests.support.pinned import version_of_batch
 from tests.support.stream.indexing import Indexing
 from tests.support.stream.worker_records import absorb_task, records
 from tests.support.waiting import wait_for
@@ -187,7 +188,7 @@ def test_late_events_use_the_latest_version_without_a_part_of_a_replacement(job,
         assert job.producer.flush(30) == 0
 
     def pin():
-        return events._pinned_version(next(numbers))
+        return version_of_batch(events, next(numbers))
 
     job.write("a", "v = 0")
     job.start(**{"subscriptions.max_wait_seconds": 0.01})
@@ -211,7 +212,7 @@ def test_late_events_use_the_latest_version_without_a_part_of_a_replacement(job,
     job.catch_up()
     assert pin() == 6
     assert "caught up" in job.log[-1]
-    assert pinned_versions(job.index) == {1, 6}, "only those of micro-batches"
+    assert pinned_versions(job.index) == {6}, "only that of the last micro-batch"
 
 
 def test_late_events_use_the_empty_index_during_a_first_replacement(job):

@@ -46,6 +46,7 @@ from tocsin.stream.base.common.index_location import IndexLocation
 from tocsin.stream.driver.standby import follower
 from tocsin.stream.driver.supervisor import Supervisor
 from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats.packed_rows import unpack
 from tocsin.stream.monitoring.counts.recorder import MatchRecorder
 from tocsin.stream.monitoring.endpoint import JobState
 from tocsin.stream.monitoring.instruments import Instruments
@@ -126,7 +127,7 @@ class RemoteJob(Following):
             return SimpleNamespace(toArrow=partial(pa.Table.from_batches, self._rows))
 
         self.events(SimpleNamespace(mapInArrow=run), number)
-        found = rows.values_of(self._rows, rows.Kind.NOTIFICATION)
+        found = rows.values_of(list(unpack(self._rows)), rows.Kind.NOTIFICATION)
         return sorted(json.loads(value)["subscription"] for value in found)
 
     @contextmanager

@@ -175,15 +175,21 @@ class Run:
 class Frame:
     """Stands for Spark's frame of a micro-batch. It pickles the tasks as Spark does, and runs them in turn."""
 
+    sparkSession = SimpleNamespace(sparkContext=SimpleNamespace(defaultParallelism=2))  # noqa: N815 (Spark's name)
+
     def __init__(self, events, at_once=16):
         self.inputs = [pa.Table.from_pylist(own, SCHEMA).to_batches(at_once) for own in events]
+
+    def coalesce(self, _):
+        table = pa.Table.from_batches([batch for batches in self.inputs for batch in batches], SCHEMA)
+        return Frame([table.to_pylist()])
 
     def mapInArrow(self, function, schema):  # noqa: N802 (Spark's name)
         results = [batch for batches in self.inputs for batch in pickle.loads(pickle.dumps(function))(iter(batches))]
         return SimpleNamespace(toArrow=lambda: pa.Table.from_batches(results, rows.SCHEMA))
 
 
-def match_shards(frame, task, partitions, slots, finish):
+def match_shards(frame, task, partitions, slots, finish, wrap=lambda function: function):
     """Stands for the two stages and the shuffle of `tocsin.stream.queries.shard_pass.match_shards`."""
     first = [partial(shard_candidates, task, Shard(number, task.shards)) for number in range(task.shards)]
     second = partial(merge_batches, task)
@@ -194,4 +200,4 @@ def match_shards(frame, task, partitions, slots, finish):
     ordered = found.sort_by([(name, "ascending" if up else "descending") for name, up in ORDER])
     shuffled = Frame([])
     shuffled.inputs = [ordered.filter(pc.field("place") == place).to_batches(7) for place in range(partitions)]
-    return shuffled.mapInArrow(second, None)
+    return shuffled.mapInArrow(wrap(second), None)

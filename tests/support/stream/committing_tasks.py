@@ -110,7 +110,7 @@ class Run:
         run = self
 
         class Passes(MatchPasses):
-            def _plan(self, finish, frame):
+            def _plan(self, planner, finish, frame):
                 return run._plan(finish, slots, frame)
 
         query = EventBatches(

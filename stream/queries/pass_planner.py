@@ -1,0 +1,94 @@
+"""Builds the Spark plan of each pass over a micro-batch of events, with as little fixed cost as its size allows."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+import msgspec
+
+from tocsin.stream.base.common.offsets import Offsets, SourceTopics, distance
+from tocsin.stream.commit.task_rows import Batches, Finish, WorkerFunction
+from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats.packed_rows import packed
+from tocsin.stream.queries.pass_cost import SMALL_EVENTS, PassCost
+from tocsin.stream.queries.shard_pass import match_shards
+from tocsin.stream.queries.worker_pass import map_partitions
+from tocsin.stream.spark.shims import ReusableMap, set_code_generation
+from tocsin.stream.spark.worker_check import checked
+from tocsin.stream.workers.matcher import MatchTask, match_batches
+from tocsin.stream.workers.topic_dispatch import match_by_topic
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame
+
+
+class PassArguments(NamedTuple):
+    """The fields of a `MatchTask` that change during a query. Spark's event log shows them, so none may be a secret."""
+
+    version: int
+    manifest: bytes
+    committed: Offsets
+    boundary_events: int
+
+    @classmethod
+    def of(cls, task: MatchTask) -> PassArguments:
+        """Return those of a task."""
+        return cls(*(getattr(task, name) for name in cls._fields))
+
+
+_arguments_decoder = msgspec.json.Decoder(PassArguments)
+
+
+class PassPlanner:
+    """The planner of one query. In both kinds of plan, ``finish`` wraps the last function of each task."""
+
+    def __init__(self) -> None:
+        self._cost = PassCost()
+        self._maps: dict[Finish | None, ReusableMap] = {}
+
+    def plan_for_driver(self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None) -> DataFrame:
+        """Return a plan whose output the driver commits. Use few distinct values of ``finish``: each is registered."""
+        if task.shards > 1:
+            return self.plan_for_tasks(frame, task, end, finish)
+        events, partitions = distance(task.committed, end), _count_partitions(task.committed, end)
+        set_code_generation(frame, events > SMALL_EVENTS)
+        # With several topics, a task takes the topic from the first record of each Arrow batch.
+        if partitions > 1 and not _has_several_topics(task):
+            cores = frame.sparkSession.sparkContext.defaultParallelism
+            frame = frame.coalesce(1) if self._cost.fits_one_task(events, partitions, cores) else frame
+        if finish not in self._maps:
+            self._maps[finish] = ReusableMap(partial(_match_pass, task, finish), rows.SPARK_SCHEMA)
+        return self._maps[finish].apply(frame, msgspec.json.encode(PassArguments.of(task)).decode())
+
+    def plan_for_tasks(self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None) -> DataFrame:
+        """Return a plan whose last stage has a task for each partition, so that it can commit."""
+        if task.shards > 1:
+            return match_shards(
+                frame, task, len(end), sorted(end) if _has_several_topics(task) else None, finish, packed
+            )
+        set_code_generation(frame, distance(task.committed, end) > SMALL_EVENTS)
+        return map_partitions(frame, _task_function(task, finish))
+
+    def observe(self, counts: rows.Counts, start: Offsets, end: Offsets) -> None:
+        """Learn from the tasks of a micro-batch."""
+        self._cost.observe(counts, _count_partitions(start, end))
+
+
+def _match_pass(first: MatchTask, finish: Finish | None, arguments: str, batches: Batches) -> Batches:
+    """Run a task of any pass, given the task of the query's first one. Runs on a worker."""
+    task = msgspec.structs.replace(first, **_arguments_decoder.decode(arguments)._asdict())
+    return checked(_task_function(task, finish))(batches)
+
+
+def _task_function(task: MatchTask, finish: Finish | None) -> WorkerFunction:
+    function = partial(match_by_topic if _has_several_topics(task) else match_batches, task)
+    return packed(function if finish is None else partial(finish, function))
+
+
+def _has_several_topics(task: MatchTask) -> bool:
+    return len(SourceTopics.of(task.topic).names) > 1
+
+
+def _count_partitions(start: Offsets, end: Offsets) -> int:
+    return sum(offset > start.get(slot, 0) for slot, offset in end.items())

@@ -1,0 +1,134 @@
+"""A small micro-batch is one task, and every plan gives the same rows."""
+
+import msgspec
+import pyarrow as pa
+import pytest
+
+from tests.stream.workers.test_shard_tasks import EVENTS, VARIANTS, index_of, output
+from tests.support.stream.worker_records import records
+from tests.support.waiting import wait_for
+from tocsin.stream.kafka.formats import packed_rows, rows, spool
+from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.queries.commit_advice import CommitAdvice
+from tocsin.stream.queries.pass_cost import PassCost
+from tocsin.stream.queries.pass_planner import PassPlanner
+from tocsin.stream.spark import shims
+from tocsin.stream.workers.matcher import match_batches
+
+PARTITIONS = [records(*EVENTS[number:], partition=number) for number in (2, 0, 1)]
+END = {number: len(EVENTS) - number for number in range(3)}
+
+
+@pytest.fixture(scope="module")
+def task(tmp_path_factory):
+    return index_of(tmp_path_factory.mktemp("index"), 1)
+
+
+def run_apart(task):
+    return [row for batch in PARTITIONS for row in output(list(match_batches(task, iter([batch]))))]
+
+
+@pytest.mark.parametrize("changes", [*VARIANTS, {"emit": "forward"}, {"boundary_events": 3}])
+def test_one_task_gives_the_records_of_a_task_for_each_partition(task, changes):
+    task = msgspec.structs.replace(task, **changes)
+    together = pa.concat_batches(PARTITIONS)
+    found = list(match_batches(task, (together.slice(start, 50) for start in range(0, len(together), 50))))
+    apart = [batch for one in PARTITIONS for batch in match_batches(task, iter([one]))]
+    for kind in (rows.NOTIFICATION, rows.FORWARDED, rows.DEAD_LETTER):
+        assert rows.values_of(list(spool.expand(iter(found))), kind) == rows.values_of(
+            list(spool.expand(iter(apart))), kind
+        )
+    assert rows.total_counts(found).matches == rows.total_counts(apart).matches > 0
+
+
+@pytest.mark.parametrize("has_hook", [True, False], ids=["registered", "public"])
+def test_later_passes_of_a_planner_get_their_own_arguments(spark, task, monkeypatch, has_hook):
+    """The second pass is one task, although the function was registered with the first one's version and offsets."""
+    if not has_hook:
+        monkeypatch.delattr("pyspark.sql.functions.pandas_udf")
+    frame = spark.newSession().createDataFrame(pa.Table.from_batches(PARTITIONS)).repartitionById(3, "partition")
+    planner, tasks = PassPlanner(), []
+    for one in (msgspec.structs.replace(task, version=1), msgspec.structs.replace(task, committed={1: 30})):
+        plan = planner.plan_for_driver(frame, one, END, None)
+        found = list(packed_rows.unpack(plan.toArrow().to_batches()))
+        assert sorted(output(found), key=repr) == sorted(run_apart(one), key=repr)
+        tasks.append(len(rows.values_of(found, rows.COUNTS)))
+        planner.observe(Counts(200), {}, END)
+    assert tasks == [3, 1]
+    assert (planner._maps[None]._call is not None) == has_hook
+
+
+def test_the_choice_of_generated_code_stays_in_its_query(spark, tmp_path):
+    name, seen = "spark.sql.codegen.factoryMode", []
+
+    def handle(frame, _):
+        shims.set_code_generation(frame, False)
+        seen.append(frame.sparkSession.conf.get(name))
+
+    ticks = spark.readStream.format("rate").load().writeStream.option("checkpointLocation", str(tmp_path))
+    query = ticks.foreachBatch(handle).start()
+    wait_for(lambda: seen, 60)
+    query.stop()
+    assert (seen[0], spark.conf.get(name)) == ("NO_CODEGEN", "FALLBACK")
+
+
+def cost_after(event_ms, read_ms, events=200, partitions=4):
+    cost = PassCost()
+    counts = Counts(events, match_ns=round(events * event_ms * 1e6), read_ns=round(partitions * read_ms * 1e6))
+    cost.observe(counts, partitions)
+    return cost
+
+
+@pytest.mark.parametrize(
+    ("event_ms", "read_ms", "events", "partitions", "cores", "is_one_task"),
+    [
+        (0.05, 4, 200, 4, 2, True),
+        (0.05, 4, 200, 4, 64, True),
+        (0.001, 1, 5_000, 4, 2, False),  # many events
+        (50, 4, 8, 4, 2, False),  # a few costly events
+        (0.05, 60, 200, 4, 2, False),  # distant brokers
+        (0.05, 4, 200, 100, 64, False),  # many partitions
+        (50, 60, 200, 4, 1, True),  # one core runs tasks in turn anyway
+    ],
+)
+def test_one_task_is_chosen_by_the_expected_time(event_ms, read_ms, events, partitions, cores, is_one_task):
+    assert cost_after(event_ms, read_ms).fits_one_task(events, partitions, cores) == is_one_task
+
+
+def test_unknown_times_and_micro_batches_of_markers_choose_no_single_task():
+    unknown, costly = PassCost(), cost_after(50, 4)
+    for cost in (unknown, costly):
+        cost.observe(Counts(), 4)
+        assert not cost.fits_one_task(8, 4, 2)
+
+
+def test_one_slow_read_changes_nothing_but_lasting_ones_do():
+    cost, choices = cost_after(0.05, 4), []
+    for _ in range(8):
+        cost.observe(Counts(200, read_ns=400_000_000), 4)
+        choices.append(cost.fits_one_task(200, 4, 2))
+    assert choices == [True] * 7 + [False]
+
+
+def test_packed_batches_come_back_as_they_were(monkeypatch):
+    monkeypatch.setattr(packed_rows, "PACKED_BYTES", 100)
+    large = rows.record_batch(rows.NOTIFICATION, [b"a", None, b""] * 10, [b"value", b"", b"\0" * 7] * 10)
+    batches = [large.slice(4, 9), large.slice(0, 0), rows.boundary_row({0: 1}), large, rows.boundary_row({1: 2})]
+    packed = list(packed_rows.pack(batches))
+    assert len(packed) == 3
+    for grouped in (packed, [pa.concat_batches(packed)], batches):
+        assert list(packed_rows.unpack(grouped)) == batches
+    assert list(packed_rows.pack([])) == []
+
+
+def test_auto_is_recommended_once_and_only_while_writing_limits_a_backlog():
+    log = []
+    advice = CommitAdvice(log.append)
+    for is_backlog, writing in [(True, 1.0), (True, 1.0), (False, 1.0), (True, 1.0), (True, 1.0), (True, 0.2)]:
+        advice.observe(is_backlog, writing, 2.0)
+    assert log == []
+    for _ in range(9):
+        advice.observe(True, 1.0, 2.0)
+    [line] = log
+    assert "50%" in line
+    assert 'job.commit = "auto"' in line
