@@ -27,7 +27,7 @@ from benchmarks.churn.peers import PEERS
 from benchmarks.dataframes.run import measure_sizes
 from benchmarks.figures.chart import draw_chart
 from benchmarks.figures.pages import PAGES, fill_page
-from benchmarks.figures.results import FILE, Figures, describe_setting, read_figures
+from benchmarks.figures.results import FILE, Figures, PeerRun, describe_setting, read_figures
 from benchmarks.figures.tables import JOBS, LIMITED_WAIT, LOADED, ONE_SUBSCRIBER, THREADED, WORKLOADS, format_sections
 from benchmarks.harness.flights import flights
 from benchmarks.support import command
@@ -43,6 +43,10 @@ ROUNDS = 3
 
 MATCHING_ROUNDS = 9
 BUSY_PERCENT = 15
+
+PEER_CONTENDERS = (backlog.STREAMS, "driver", "auto")
+PEER_BACKLOGS = {"many": 150_000, "few": 300_000}
+"""The events in a backlog of each workload. Both take about ten seconds."""
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -107,6 +111,7 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
             sizes = backlog.Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS)
             figures.jobs[name] = backlog.measure_job(workload(), contender, top, sizes, console)
             yield name
+    yield from _measure_beside_peer(figures, console)
     if not figures.under_updates:
         figures.under_updates = list(_measure_under_updates(scale))
         yield "the job under updates"
@@ -126,6 +131,16 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
     if not figures.dataframes:
         figures.dataframes = list(measure_sizes([scaled(1_000)] * ROUNDS, scaled(5_000), ["default"]))
         yield "DataFrames"
+
+
+def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
+    run = figures.beside_peer = figures.beside_peer or PeerRun(figures.setting)
+    scale = run.setting.scale
+    for name, events in PEER_BACKLOGS.items():
+        if name not in run.rows:
+            sizes = backlog.Effort(round(100_000 * scale), round(events * scale), max(8 * scale, 1), ROUNDS)
+            run.rows[name] = list(backlog.measure_patterns(name, PEER_CONTENDERS, sizes, console))
+            yield f"the job beside its peer, with {name} matches"
 
 
 def _measure_under_updates(scale: float) -> Iterator[latency.Row]:

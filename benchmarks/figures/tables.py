@@ -9,7 +9,7 @@ from benchmarks import backlog
 from benchmarks.alerts.costs import format_present_costs
 from benchmarks.alerts.run import format_rounds, format_states
 from benchmarks.churn.peers import PEERS
-from benchmarks.figures.results import Figures
+from benchmarks.figures.results import Figures, PeerRun
 from benchmarks.support.samples import (
     Samples,
     format_median,
@@ -61,7 +61,7 @@ CALLS = {"many": "Large blocks", "small_many": "32 at a time", "single": "One ev
 
 def format_sections(figures: Figures) -> dict[str, str]:
     """Return the Markdown of each generated section, by its name in the pages."""
-    if not figures.dataframes:
+    if not figures.dataframes or figures.beside_peer is None:
         raise TocsinError("the stored figures are incomplete; continue the run with --resume")
     setting = figures.setting
     return {
@@ -71,6 +71,7 @@ def format_sections(figures: Figures) -> dict[str, str]:
         "updates": _updates(figures),
         "one-subscriber": _one_subscriber(figures.library[ONE_SUBSCRIBER]),
         "job": backlog.format_table([figures.jobs[name] for name in JOBS]),
+        "job-peer": _beside_peer(figures.beside_peer),
         "under-updates": _under_updates(figures.under_updates),
         "initial-load": _initial_load(figures),
         "alert-job": format_rounds(figures.alert_rounds),
@@ -137,6 +138,11 @@ def _updates(figures: Figures) -> str:
         for row in figures.churn
     ]
     return format_figures(["Rules", "One update and one match, ms", "Peer, ms"], lines)
+
+
+def _beside_peer(run: PeerRun) -> str:
+    setting = f"* {run.setting.hardware}\n* {run.setting.software}\n"
+    return "\n".join([*map(backlog.format_comparison, run.rows.values()), setting])
 
 
 def _under_updates(rows: Sequence[LatencyRow]) -> str:

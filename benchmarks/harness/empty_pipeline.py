@@ -10,6 +10,7 @@ import os
 import sys
 import time
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -28,6 +29,7 @@ from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, QueryPlan
 from tocsin.stream.queries.running_queries import start_query
 from tocsin.stream.spark.session import spark_session
+from tocsin.stream.workers.matcher import EVENTS_PER_BLOCK
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
@@ -62,6 +64,7 @@ def main() -> None:
 
     checkpoint = Path(job.checkpoint_dir)
     plan = QueryPlan(topics.events, topics.partitions, {}, size.limit, checkpoint, handle, EVENTS_PAUSE_MS)
+    plan = replace(plan, arrow_records=EVENTS_PER_BLOCK)
     query = start_query(spark_session(settings), plan, spark_options(settings), handle)
     size.attach(query)
     Path(os.environ[READY_FILE]).touch()

@@ -24,8 +24,7 @@ class BatchTrace(msgspec.Struct):
     ended
         When the batch function returned.
     wait_ns, spark_ns, commit_ns
-        The consecutive phases before ``ended``: waiting for the index, running the tasks, and committing (including
-        the removal of old pins).
+        The consecutive phases before ``ended``: waiting for the index, running the tasks, and committing.
     places
         When each of the event query's failpoints was reached; see `tocsin.stream.commit.failpoints`.
     end

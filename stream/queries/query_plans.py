@@ -39,7 +39,7 @@ from tocsin.stream.state.startup.config_checks import event_decoding, notificati
 from tocsin.stream.state.startup.positions import discard_event_checkpoint
 from tocsin.stream.state.startup.preparation import StartupState
 from tocsin.stream.workers.indexer import IndexTask
-from tocsin.stream.workers.matcher import MatchTask
+from tocsin.stream.workers.matcher import EVENTS_PER_BLOCK, MatchTask
 from tocsin.stream.workers.task_progress import REPORTS_PER_STALL
 
 SUBSCRIPTIONS_PAUSE_MS, EVENTS_PAUSE_MS = 150, 100
@@ -70,6 +70,8 @@ class QueryPlan:
         The polling interval while the topic is idle.
     size
         Adapts ``limit`` while the query runs; None keeps it fixed.
+    arrow_records
+        Lowers the session's limit on the records that Spark passes to a worker at once, for this query.
     """
 
     topic: str
@@ -80,6 +82,7 @@ class QueryPlan:
     batches: BatchFunction
     pause_ms: int
     size: BatchSize | None = None
+    arrow_records: int | None = None
 
 
 @keep_old_calls(may_end_before="counts")
@@ -217,7 +220,8 @@ class QueryPlans:
         prepared.events_output.topics.destinations.sleep = prepared.progress.sleep  # which a stop interrupts
         self.alerts.on_tick = batches.end_idle_round
         plan = self._plan(topic, prepared.events_start, size.limit, checkpoint, batches, EVENTS_PAUSE_MS)
-        return replace(plan, size=size)
+        # Larger Arrow batches cost the JVM more for each event. With shards, they also carry the matches.
+        return replace(plan, size=size, arrow_records=EVENTS_PER_BLOCK if job.shards == 1 else None)
 
     def spool_folder(self, name: str) -> str:
         """Return a query's spool folder. Each query has its own, because it empties it before every pass.

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
 
 HEADERS = "to_json(headers) AS headers"
 """Spark measures its Arrow batch after every row. With a nested column, that takes most of the JVM's time."""
+
+ARROW_RECORDS = "spark.sql.execution.arrow.maxRecordsPerBatch"
 
 
 class BatchGate:
@@ -83,7 +86,9 @@ def start_query(
     function
         The micro-batch handler, used instead of ``plan.batches``.
     """
-    spark.conf.set("spark.sql.streaming.pollingDelay", f"{plan.pause_ms}ms")  # each query reads it once, at its start
+    own = {"spark.sql.streaming.pollingDelay": f"{plan.pause_ms}ms"}
+    if plan.arrow_records is not None and not 0 < int(str(spark.conf.get(ARROW_RECORDS))) <= plan.arrow_records:
+        own[ARROW_RECORDS] = str(plan.arrow_records)
     frame = (
         spark.readStream.format("kafka")
         .options(**options)
@@ -95,7 +100,24 @@ def start_query(
         .selectExpr("key", "value", "partition", "offset", "unix_millis(timestamp) AS millis", HEADERS, "topic")
     )
     writer = frame.writeStream.queryName(plan.topic).option("checkpointLocation", checkpoint_location(plan.checkpoint))
-    return writer.foreachBatch(function).start()
+    with _configured(spark, own):  # a query copies the session when it starts
+        return writer.foreachBatch(function).start()
+
+
+@contextmanager
+def _configured(spark: SparkSession, values: Mapping[str, str]) -> Iterator[None]:
+    """Change settings of a session for the duration of the block."""
+    before = {name: spark.conf.get(name, None) for name in values}
+    try:
+        for name, value in values.items():
+            spark.conf.set(name, value)
+        yield
+    finally:
+        for name, earlier in before.items():
+            if earlier is None:
+                spark.conf.unset(name)
+            else:
+                spark.conf.set(name, earlier)
 
 
 class RunningQueries:

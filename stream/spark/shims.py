@@ -357,7 +357,7 @@ def optional_hook(loss: str) -> Iterator[None]:
         yield
     except Py4JNetworkError:
         raise
-    except (AttributeError, TypeError, Py4JError) as error:
+    except (AttributeError, ImportError, TypeError, Py4JError) as error:
         if loss not in _reported_losses:
             _reported_losses.add(loss)
             LOG.warning("this Spark lacks a hook that Tocsin uses (%s), so %s", first_line(error), loss)

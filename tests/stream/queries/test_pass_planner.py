@@ -5,13 +5,18 @@ import pyarrow as pa
 import pytest
 
 from tests.stream.workers.test_shard_tasks import EVENTS, VARIANTS, index_of, output
+from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.worker_records import records
 from tests.support.waiting import wait_for
+from tocsin.stream.kafka.client_config import spark_options
 from tocsin.stream.kafka.formats import packed_rows, rows, spool
 from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.queries.commit_advice import CommitAdvice
 from tocsin.stream.queries.pass_cost import PassCost
 from tocsin.stream.queries.pass_planner import PassPlanner
+from tocsin.stream.queries.query_plans import QueryPlan
+from tocsin.stream.queries.running_queries import ARROW_RECORDS, start_query
 from tocsin.stream.spark import shims
 from tocsin.stream.workers.matcher import match_batches
 
@@ -58,18 +63,22 @@ def test_later_passes_of_a_planner_get_their_own_arguments(spark, task, monkeypa
     assert (planner._maps[None]._call is not None) == has_hook
 
 
-def test_the_choice_of_generated_code_stays_in_its_query(spark, tmp_path):
-    name, seen = "spark.sql.codegen.factoryMode", []
+def test_the_settings_of_a_query_stay_in_that_query(spark, broker, tmp_path):
+    names = "spark.sql.codegen.factoryMode", "spark.sql.streaming.pollingDelay", ARROW_RECORDS
+    settings, before, seen = settings_of_its_own(broker, "topics.partitions=1"), list(map(spark.conf.get, names)), []
+    ensure_topics(settings)
 
     def handle(frame, _):
         shims.set_code_generation(frame, False)
-        seen.append(frame.sparkSession.conf.get(name))
+        seen.append(list(map(frame.sparkSession.conf.get, names)))
 
-    ticks = spark.readStream.format("rate").load().writeStream.option("checkpointLocation", str(tmp_path))
-    query = ticks.foreachBatch(handle).start()
-    wait_for(lambda: seen, 60)
-    query.stop()
-    assert (seen[0], spark.conf.get(name)) == ("NO_CODEGEN", "FALLBACK")
+    plan = QueryPlan(settings.topics.events, 1, {}, 10, tmp_path, handle, 123, arrow_records=7)
+    query = start_query(spark, plan, spark_options(settings), handle)
+    try:
+        wait_for(lambda: seen, 60)
+    finally:
+        query.stop()
+    assert (seen[0], list(map(spark.conf.get, names))) == (["NO_CODEGEN", "123ms", "7"], before)
 
 
 def cost_after(event_ms, read_ms, events=200, partitions=4):
