@@ -25,6 +25,7 @@ from rich.console import Console
 
 from benchmarks.harness.empty_pipeline import pipeline_command
 from benchmarks.harness.flights import flights, running_job
+from benchmarks.harness.job import Command
 from benchmarks.harness.patterns import MATCHING_SHARES, OutputCheck, patterns
 from benchmarks.harness.streams_peer import peer_command
 from benchmarks.support import command, tables
@@ -137,11 +138,12 @@ def measure_job(
 ) -> Row:
     """Start one contender, measure it and stop it."""
     console.print(f"{contender}, top {top}" if top else contender)
-    command = {EMPTY: pipeline_command, STREAMS: partial(peer_command, workload.subscriptions)}.get(contender)
-    release = None if command or contender in MODES else check_out(RELEASES.get(contender, contender))
+    programs: dict[str, Command] = {EMPTY: pipeline_command, STREAMS: partial(peer_command, workload.subscriptions)}
+    program = programs.get(contender)
+    release = None if program or contender in MODES else check_out(RELEASES.get(contender, contender))
     settings = [f"job.top={top}"] if check is None else [*PATTERN_SETTINGS]
     settings += [f"job.commit={contender}"] if contender in MODES else []
-    with running_job(workload, effort.subscriptions, console, *settings, release=release, command=command) as bench:
+    with running_job(workload, effort.subscriptions, console, *settings, release=release, command=program) as bench:
         start = bench.time_start()
         bench.load.burst(min(WARM_UP_EVENTS, effort.events))
         bench.job.await_lag(0)
@@ -158,7 +160,7 @@ def measure_job(
             check.compare_records(bench)
             check.compare_count(bench)
         idle = [bench.measure_idle(effort.seconds / 2) for _ in range(effort.rounds)]
-        updates = [] if command else bench.time_updates(UPDATES)
+        updates = [] if program else bench.time_updates(UPDATES)
     cpu = {kind: [1e6 * one.cpu_seconds[kind] / effort.events for one in drains] for kind in drains[0].cpu_seconds}
     return Row(
         contender,

@@ -6,7 +6,7 @@ import random
 import time
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from typing import Any
 
@@ -57,7 +57,7 @@ class OutputCheck:
             bench.job.await_lag(0)
             time.sleep(_WRITE_MARKERS_SECONDS)
         expected = Counter(record for event in events for record in self._notifications(event))
-        records = Counter((one.key(), msgspec.json.encode(msgspec.json.decode(one.value() or b""))) for one in found)
+        records = Counter((one.key() or b"", msgspec.json.encode(msgspec.json.decode(one.value() or b""))) for one in found)
         if records != expected:
             missing, wrong = expected - records, records - expected
             example = next(iter(missing or wrong))
@@ -89,8 +89,8 @@ def _written(bench: RunningJob, topic: str) -> Iterator[list[Message]]:
     records, start = list[Message](), _ends(bench, topic)
     yield records
     for partition, end in _ends(bench, topic).items():
-        with closing(read_range(clients.reader(bench.job.settings), topic, partition, start[partition], end)) as parts:
-            records += (record for part in parts for record in part)
+        for part in read_range(clients.reader(bench.job.settings), topic, partition, start[partition], end):
+            records += part
 
 
 def _ends(bench: RunningJob, topic: str) -> Offsets:

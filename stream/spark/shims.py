@@ -307,7 +307,8 @@ class ReusableMap:
         return frame.mapInArrow(partial(self._function, argument), self._schema)
 
     def _register(self, frame: DataFrame) -> Any:
-        from pyspark.sql.functions import col, pandas_udf
+        from pyspark.sql.functions import col
+        from pyspark.sql.pandas.functions import pandas_udf
         from pyspark.util import PythonEvalType
 
         function = partial(_call_with_property, self._function)

@@ -177,7 +177,7 @@ def test_the_locked_version_is_checked_and_others_take_the_loop(monkeypatch):
     silent = {"log_level": 0}
     assert BulkProducer.of(Producer(silent)) is not None
     assert [BulkProducer.of(other) for other in (Observed(silent), object())] == [None, None]
-    monkeypatch.setattr(confluent_kafka, "version", lambda: "2.99.0")
+    monkeypatch.setattr(confluent_kafka, "__version__", "2.99.0")
     assert BulkProducer.of(Producer(silent)) is None
 
 
