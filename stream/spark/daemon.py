@@ -82,7 +82,7 @@ def _require_kernel_folder() -> None:
 
 
 def load() -> None:
-    """Import the workers' modules, load the kernels, and exclude all of it from garbage collection.
+    """Import the workers' modules, load the common kernels, and exclude all of it from garbage collection.
 
     A failure is logged but not fatal: a task that needs the missing part reports its own error.
     """
@@ -90,12 +90,12 @@ def load() -> None:
         import pyspark.worker  # noqa: F401
 
         from tocsin.index.primitives.jit.compilation import await_kernels
-        from tocsin.stream.workers.warm_up import warm_up
+        from tocsin.stream.workers.warm_up import rehearse_tasks
 
         engine = os.environ.get(SUBSET) or os.environ.get(ENGINE, "block")
         check_worker()
         await_kernels(engine)
-        warm_up(engine)
+        rehearse_tasks(engine)
     except Exception:
         traceback.print_exc()
     if threads() > 1:

@@ -51,6 +51,9 @@ class CpuBudget:
         self._needed = min(max(needed, self._min_round), MAX_ROUND_SECONDS)
 
 
+_LOADERS = ("importlib._bootstrap", "_frozen_importlib", "numba.")
+
+
 class _OutOfTime(BaseException):
     """Not an `Exception`, so that the interrupted code does not handle it."""
 
@@ -83,8 +86,8 @@ def _interruptible(work: Callable[[Callable[[], bool]], None], has_time: Callabl
 
 
 def _interrupt(_: int, frame: FrameType | None) -> None:
-    """Raise only below `_interruptible`, and not in an import, which would leave a package half loaded."""
-    while frame is not None and not frame.f_code.co_filename.startswith("<frozen importlib"):
+    """Raise only below `_interruptible`, and not while a module or a kernel loads, which would leave it half loaded."""
+    while frame is not None and not frame.f_globals.get("__name__", "").startswith(_LOADERS):
         if frame.f_code is _interruptible.__code__:
             raise _OutOfTime
         frame = frame.f_back

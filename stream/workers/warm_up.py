@@ -28,6 +28,11 @@ from tocsin.stream.workers import indexer, matcher
 def warm_up(engine: str = "block") -> None:
     """Load or compile all kernels of an engine, named as in ``job.engine``, and import what a task imports."""
     steps.warm_up(engine)
+    rehearse_tasks(engine)
+
+
+def rehearse_tasks(engine: str) -> None:
+    """Import what a task imports, and load the kernels that most tasks need. Another loads in milliseconds."""
     with tempfile.TemporaryDirectory(prefix="tocsin-warm-up-") as folder:
         try:
             # The demo's job fixes the mask width in its environment, as its tasks need.
