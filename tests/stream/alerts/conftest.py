@@ -6,7 +6,7 @@ from tests.support.stream.alerting_job import AlertingJob, match_shards
 from tocsin.stream.alerts import ticker
 from tocsin.stream.commit import task_output
 from tocsin.stream.kafka.encoding import record_times
-from tocsin.stream.queries import match_passes
+from tocsin.stream.queries import pass_planner
 
 
 @pytest.fixture
@@ -18,7 +18,7 @@ def short_windows(monkeypatch):
 
 @pytest.fixture
 def job_with(broker, tmp_path, monkeypatch):
-    monkeypatch.setattr(match_passes, "match_shards", match_shards)
+    monkeypatch.setattr(pass_planner, "match_shards", match_shards)
     monkeypatch.setattr(ticker, "TICK_SECONDS", 3600.0)  # the tests move the clock
     jobs = []
     yield lambda *settings: jobs.append(AlertingJob(broker.bootstrap_servers, tmp_path, *settings)) or jobs[-1]

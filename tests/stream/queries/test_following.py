@@ -224,4 +224,4 @@ def test_late_events_use_the_empty_index_during_a_first_replacement(job):
     assert job.producer.flush(30) == 0
     job.step([1, 0])
     job.prepared.progress.stop()  # a wait for the replacement would raise
-    assert events.wait_limit.choose_version(lambda: 1) == 0
+    assert events.versions.wait.choose_version(lambda: 1) == 0
