@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from functools import cached_property
 from typing import NamedTuple
 
@@ -18,9 +18,16 @@ from tocsin.stream.kafka.formats.entries import Entry
 from tocsin.stream.state.entry_columns import NUMBERS, SEPARATOR, EntryColumns
 
 BLOCK_ENTRIES, BLOCK_BYTES = 256, 2**15
-"""The limits of a block, unless one entry is larger. Reading one entry decompresses its whole block."""
+"""The limits of a block, unless one entry is larger. Reading one record decompresses all records of its block."""
+
+FEW_SLOTS = 3
+"""Up to this many entries of a block are read one by one, which is faster than decoding its whole columns."""
+
+UNREAD = SEPARATOR
+"""Stands for a record that was not decompressed. No record in a block equals it."""
 
 _INT64 = np.dtype("<i8")
+_BYTE_WEIGHTS = np.uint64(256) ** np.arange(_INT64.itemsize, dtype=np.uint64)
 _codec = pa.Codec("zstd", compression_level=1)
 
 Compressed = tuple[int, bytes]
@@ -56,7 +63,8 @@ class EncodedBlock(NamedTuple):
 
 def encode_blocks(entries: EntryColumns) -> Iterator[EncodedBlock]:
     """Yield the blocks of entries, in the order of the subscriptions topic, in which a rebuild reads them."""
-    entries = entries.take(np.lexsort((entries.numbers[1], entries.numbers[0])))
+    if ((order := np.lexsort((entries.numbers[1], entries.numbers[0]))) != np.arange(len(order))).any():
+        entries = entries.take(order)
     ids, texts = to_list(entries.ids), (_terminated(entries.ids), _terminated(entries.records))
     filled, start = texts[0].offsets + texts[1].offsets, 0
     differences = np.diff(entries.numbers, prepend=0)
@@ -77,9 +85,12 @@ class Block:
     """A block that decompresses each column on first use. A *slot* is an entry's place in it."""
 
     def __init__(self, data: bytes) -> None:
-        if _checksum(data[4:]) != data[:4]:
+        if _checksum(content := data[4:]) != data[:4]:
             raise DamagedBlock("a block of entries is damaged")
-        self._columns = _columns_decoder.decode(data[4:])
+        self._columns = _columns_decoder.decode(content)
+
+    def __len__(self) -> int:
+        return len(self._columns.digests) // _INT64.itemsize
 
     @cached_property
     def ids(self) -> list[bytes]:
@@ -92,16 +103,36 @@ class Block:
         digests: list[int] = np.frombuffer(self._columns.digests, _INT64).tolist()
         return digests
 
-    def entries(self, slots: list[int]) -> list[Entry]:
-        """Return the entries in some slots."""
-        records = _decompress(self._columns.records).split(SEPARATOR, max(slots, default=0) + 1)
-        planes = np.frombuffer(_decompress(self._columns.numbers), np.uint8).reshape(len(NUMBERS), _INT64.itemsize, -1)
-        numbers = planes.swapaxes(1, 2).copy().view(_INT64)[:, :, 0].cumsum(axis=1)[:, slots].tolist()
-        digests = np.frombuffer(self._columns.digests, _INT64)[slots].tolist()
+    def find(self, ids: Set[bytes]) -> dict[int, bytes]:
+        """Return those of the ids that the block has, by slot."""
+        if len(ids) > FEW_SLOTS:
+            return {slot: id_ for slot, id_ in enumerate(self.ids) if id_ in ids}
+        joined = SEPARATOR + _decompress(self._columns.ids) + SEPARATOR
+        starts = ((joined.find(SEPARATOR + id_ + SEPARATOR), id_) for id_ in ids if SEPARATOR not in id_)
+        return {joined.count(SEPARATOR, 0, start): id_ for start, id_ in sorted(starts) if start >= 0}
+
+    def entries(self, slots: list[int], needs_records: bool = True) -> list[Entry]:
+        """Return the entries in some slots. Without ``needs_records``, their records may be `UNREAD`."""
+        if needs_records or len(slots) > FEW_SLOTS:
+            listed = _decompress(self._columns.records).split(SEPARATOR, max(slots, default=0) + 1)
+            records = [listed[slot] for slot in slots]
+        else:
+            records = [UNREAD] * len(slots)
+        digests = np.frombuffer(self._columns.digests, _INT64).take(slots).tolist()
+        rows = zip(records, digests, self._numbers(slots), strict=True)
         return [
-            Entry({partition: offset}, partition, offset, timestamp, records[slot], bool(seeded), digest=digest)
-            for slot, digest, partition, offset, timestamp, seeded in zip(slots, digests, *numbers, strict=True)
+            Entry({partition: offset}, partition, offset, timestamp, record, bool(seeded), digest=digest)
+            for record, digest, (partition, offset, timestamp, seeded) in rows
         ]
+
+    def _numbers(self, slots: list[int]) -> list[list[int]]:
+        """Return the `NUMBERS` of each slot, which are the sums of the differences up to it."""
+        planes = np.frombuffer(_decompress(self._columns.numbers), np.uint8).reshape(len(NUMBERS), _INT64.itemsize, -1)
+        if len(slots) <= FEW_SLOTS:  # sums wrap around, so each byte can be added up without transposing
+            sums = (np.add.reduce(planes[:, :, : slot + 1], 2, np.uint32).dot(_BYTE_WEIGHTS) for slot in slots)
+            return [own.view(np.int64).tolist() for own in sums]
+        numbers: list[list[int]] = planes.swapaxes(1, 2).copy().view(_INT64)[:, :, 0].cumsum(axis=1).T[slots].tolist()
+        return numbers
 
 
 def _terminated(texts: pa.Array) -> ByteRows:

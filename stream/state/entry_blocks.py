@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from tocsin.stream.kafka.formats.entries import Entry
 from tocsin.stream.state import block_locator
-from tocsin.stream.state.block_format import BLOCK_ENTRIES, Block, DamagedBlock, encode_blocks
+from tocsin.stream.state.block_format import Block, DamagedBlock, encode_blocks
 from tocsin.stream.state.block_locator import BlockLocator
 from tocsin.stream.state.entry_columns import EntryColumns
 
@@ -63,13 +63,14 @@ class EntryBlocks:
         for number, slots in self._db.execute("SELECT number, slots FROM removals"):
             _decode_mask(number, slots)
 
-    def find(self, ids: Sequence[bytes]) -> Iterator[tuple[bytes, Entry, Slot]]:
-        """Yield the entries of those ids that have one."""
+    def find(self, ids: Sequence[bytes], needs_records: bool = True) -> Iterator[tuple[bytes, Entry, Slot]]:
+        """Yield the entries of those ids that have one. ``needs_records`` is as in `Block.entries`."""
         for number, wanted in sorted(self.locator.candidates(ids).items()):
             for block, removed in self._read([number]):
-                if places := [place for place in _places(block.ids, wanted) if not removed >> place & 1]:
-                    for place, entry in zip(places, block.entries(places), strict=True):
-                        yield block.ids[place], entry, Slot(number, place, len(block.ids))
+                found, size = block.find(set(wanted)), len(block)
+                if places := [place for place in found if not removed >> place & 1]:
+                    for place, entry in zip(places, block.entries(places, needs_records), strict=True):
+                        yield found[place], entry, Slot(number, place, size)
 
     def digests(self, after: int, last: int) -> Iterator[dict[bytes, int]]:
         """Yield the digests by id of each block with a number above ``after`` and up to ``last``."""
@@ -145,11 +146,3 @@ def _decode_mask(number: int, slots: object) -> int:
     if slots != _encode_mask(number, mask):
         raise DamagedBlock("the removals of a block are damaged")
     return mask
-
-
-def _places(ids: list[bytes], wanted: list[bytes]) -> list[int]:
-    """Return the places of the wanted ids. A few are found sooner by searching than by hashing all ids."""
-    distinct = set(wanted)
-    if len(distinct) < BLOCK_ENTRIES // 32:
-        return [ids.index(id_) for id_ in distinct if id_ in ids]
-    return [place for place, id_ in enumerate(ids) if id_ in distinct]

@@ -101,7 +101,7 @@ class _Cursor:
             self._skip(len(part))
         tag = self._data[self._at]
         size = sizes[tag]
-        following = self._words[self._at + 1] >> (8 * (_WORD - size.clip(1))).astype(np.uint64)
+        following = self._words[self._at + 1] >> (8 * (_WORD - np.maximum(size, 1))).astype(np.uint64)
         number = np.where(size > 0, following, tag).astype(np.int64)
         self._is_valid &= (size >= 0) & (number >= 0)
         self._skip(1 + size)

@@ -23,7 +23,8 @@ from tocsin.stream.kafka.formats import spool
 from tocsin.stream.kafka.formats.entries import Entry, decode_entry, merge
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.state.changelog import Changelog
-from tocsin.stream.state.store import IDS_AT_ONCE, StateStore
+from tocsin.stream.state.entry_columns import Bools
+from tocsin.stream.state.store import IDS_AT_ONCE, StateStore, Stored
 from tocsin.stream.state.ties import is_tie
 from tocsin.stream.workers import indexer
 
@@ -104,23 +105,32 @@ class Resolver:
 
     def _record(self, keys: pa.Array, values: pa.Array) -> None:
         """Merge a task's encoded entries. Ordinary ones of new ids, as in an initial load, stay in their columns."""
-        task, known = self._result.parts[-1].partition, self._store.find(ids := to_list(keys))
+        task, ids = self._result.parts[-1].partition, to_list(keys)
+        known = self._store.find(ids, needs_records=False)
         is_new = np.array([id_ not in known for id_ in ids]) if known else np.ones(len(ids), np.bool_)
         if (is_packed := self._store.pack(keys, values, is_new)).any():
-            self._new.append((task, keys.filter(is_packed)))
-            self._changelog.put_columns(self._new[-1][1], values.filter(is_packed))
+            self._new.append((task, _select(keys, is_packed)))
+            self._changelog.put_columns(self._new[-1][1], _select(values, is_packed))
+            keys, values = keys.filter(~is_packed), values.filter(~is_packed)
         while known and self._new:
             earlier_task, earlier_ids = self._new.pop()
             self._uncontested.update(zip(to_list(earlier_ids), repeat(earlier_task)))
+        changes = dict(zip(to_list(keys), map(decode_entry, to_list(values)), strict=True))
+        known |= self._store.find([id_ for id_, old in known.items() if self._lacks_record(id_, old, changes[id_])])
         changed: dict[bytes, Entry] = {}
-        for id_, value in zip(to_list(keys.filter(~is_packed)), to_list(values.filter(~is_packed)), strict=True):
+        for id_, change in changes.items():
             old = known[id_].entry if id_ in known else None
-            if (new := self._merge(task, id_, old, decode_entry(value))) != old:
+            if (new := self._merge(task, id_, old, change)) != old:
                 changed[id_] = new
         replaced = {id_: known[id_] for id_ in changed if id_ in known}
         self._store.replace(replaced, list(changed), list(changed.values()), time.time())
         self._changelog.put(changed.items())
         self._advance(len(ids))
+
+    def _lacks_record(self, id_: bytes, old: Stored, change: Entry) -> bool:
+        """Return whether `_merge` needs a record that was not read. A later write in the same partition does not."""
+        is_later = change.partition == old.entry.partition and change.offset > old.entry.offset
+        return not old.is_whole and (not is_later or id_ in self._uncontested)
 
     def _merge(self, task: int, id_: bytes, old: Entry | None, change: Entry) -> Entry:
         """Return an id's new entry, and note whether the id is contested."""
@@ -157,3 +167,7 @@ class Resolver:
             self._result.removed.append(id_)
         elif displaced and entry.record is not None and entry.record not in contest.copies.values():
             self._result.missing[id_] = entry
+
+
+def _select(column: pa.Array, is_chosen: Bools) -> pa.Array:
+    return column if is_chosen.all() else column.filter(is_chosen)

@@ -24,7 +24,7 @@ from confluent_kafka import Message
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.kafka.formats.entries import Entry, decode_entry
 from tocsin.stream.state import entry_blocks, entry_rows, status_row
-from tocsin.stream.state.block_format import DamagedBlock
+from tocsin.stream.state.block_format import UNREAD, DamagedBlock
 from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
 from tocsin.stream.state.entry_columns import Bools, EntryColumns, are_ordinary, decode_ordinary
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE, Digests, EntryRows
@@ -69,6 +69,11 @@ class Stored(NamedTuple):
     entry: Entry
     digest: int | None
     slot: Slot | None
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether the entry has its own record. Otherwise it has a placeholder, and must not be stored again."""
+        return self.slot is None or self.entry.record != UNREAD
 
 
 class StateStore:
@@ -174,12 +179,13 @@ class StateStore:
             remedy = "No space left on device; free some" if is_full else "check the disk, or delete the file"
             raise TocsinError(f"{problem}: {remedy}, and restart the job") from error
 
-    def find(self, ids: Sequence[bytes]) -> dict[bytes, Stored]:
-        """Return what is stored for those ids that have an entry."""
+    def find(self, ids: Sequence[bytes], needs_records: bool = True) -> dict[bytes, Stored]:
+        """Return what is stored for those ids that have an entry. Without ``needs_records``, see `Stored.is_whole`."""
         with self._explained(msgspec.DecodeError):
             found = {id_: Stored(entry, digest, None) for id_, entry, digest in self._rows.find(ids)}
             rest = [id_ for id_ in ids if id_ not in found] if found else ids
-            found.update((id_, Stored(entry, entry.digest, slot)) for id_, entry, slot in self._blocks.find(rest))
+            for id_, entry, slot in self._blocks.find(rest, needs_records):
+                found[id_] = Stored(entry, entry.digest, slot)
         return found
 
     def get(self, ids: Sequence[bytes]) -> dict[bytes, Entry]:
@@ -188,17 +194,17 @@ class StateStore:
 
     def digests(self, ids: Sequence[bytes]) -> Digests:
         """Return the digests of those ids that have an entry."""
-        return {id_: stored.digest for id_, stored in self.find(ids).items()}
+        return {id_: stored.digest for id_, stored in self.find(ids, needs_records=False).items()}
 
     def unknown(self, ids: Sequence[bytes]) -> list[bytes]:
         """Return the ids of which the state knows no write: they have no entry, or one of rejected records only."""
-        found = self.find(ids)
+        found = self.find(ids, needs_records=False)
         return [id_ for id_ in ids if id_ not in found or found[id_].entry.is_only_rejected]
 
     def put(self, entries: Iterable[tuple[bytes, Entry]], now: float) -> None:
         """Insert or replace entries. Those that can expire do so counting from ``now``."""
         latest = dict(entries)
-        self.replace(self.find(list(latest)), list(latest), list(latest.values()), now)
+        self.replace(self.find(list(latest), needs_records=False), list(latest), list(latest.values()), now)
 
     def replace(self, old: Mapping[bytes, Stored], ids: Sequence[bytes], entries: Sequence[Entry], now: float) -> None:
         """Like `put` for distinct ids, given what `find` has just returned for exactly these."""
@@ -222,7 +228,7 @@ class StateStore:
 
     def delete(self, ids: Iterable[bytes]) -> None:
         """Delete the entries of these ids."""
-        self._remove(self.find(list(ids)))
+        self._remove(self.find(list(ids), needs_records=False))
 
     def _remove(self, old: Mapping[bytes, Stored]) -> None:
         if not old:

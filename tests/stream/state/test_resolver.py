@@ -1,20 +1,26 @@
 """New ids are stored as the tasks encoded them, and known ids are merged. Both give the same bytes."""
 
+import random
 import sys
 from collections import Counter
 from types import SimpleNamespace
 
 import pyarrow as pa
+import pytest
 
+from tests.support.seeds import seeds
+from tests.support.stream.local_state import pack_eagerly
 from tocsin.index.segments.digests import digests_of
 from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.stream.kafka.formats import rows as task_rows
 from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.entries import Entry, encode_entry
 from tocsin.stream.kafka.formats.spool import SpoolPlan
+from tocsin.stream.state import block_format
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.resolver import Resolver
 from tocsin.stream.state.store import StateStore
-from tocsin.stream.workers.indexer import IndexTask, index_records
+from tocsin.stream.workers.indexer import IndexedPartition, IndexTask, index_records
 
 SMALL, LARGE = (b'{"expression":{"op":"in","attribute":"a","values":["%b"]}}' % text for text in (b"x", b"x" * 300))
 
@@ -57,3 +63,62 @@ def test_the_state_records_of_new_replayed_contested_and_oversized_entries(tmp_p
     assert resolve(results) == {}
     assert store.get(list(entries)) == entries
     store.close()
+
+
+def results_of(*tasks):
+    """Return the rows of tasks, each given as its number and its entries by id."""
+    return [
+        batch
+        for number, entries in tasks
+        for batch in (
+            task_rows.struct_row(task_rows.Kind.SEGMENT, IndexedPartition(number, None, [])),
+            task_rows.record_batch(task_rows.Kind.CHANGE, list(entries), list(map(encode_entry, entries.values()))),
+        )
+    ]
+
+
+def resolve_in(store, results):
+    written = []
+    output = SimpleNamespace(state_record_bytes=10**6, commit_rows=lambda rows: written.extend(rows) or Counter())
+    changelog = Changelog(output, enabled=True)
+    with store.transaction():
+        resolution = Resolver(store, changelog).resolve(results)
+    changelog.flush()
+    return resolution, written
+
+
+def test_a_later_write_decompresses_no_record(monkeypatch):
+    def write(offset):
+        return Entry({0: offset}, 0, offset, 1000, b"record %d" % offset, digest=1 + offset)
+
+    store, texts, decompress = StateStore(None), [], block_format._decompress
+    resolve_in(store, results_of((0, {b"%d" % n: write(n) for n in range(1000)})))
+    monkeypatch.setattr(block_format, "_decompress", lambda given: texts.append(decompress(given)) or texts[-1])
+    resolve_in(store, results_of((0, {b"7": write(1000), b"700": write(1001)})))
+    assert texts
+    assert not any(b"record" in text for text in texts)
+    assert store.get([b"7", b"8", b"700"]) == {b"7": write(1000), b"8": write(8), b"700": write(1001)}
+    store.close()
+
+
+@pytest.mark.parametrize("seed", seeds(2, 12))
+def test_reading_single_entries_resolves_like_reading_whole_blocks(seed, monkeypatch):
+    pack_eagerly(monkeypatch)
+    draw, stores = random.Random(seed), (StateStore(None), StateStore(None))
+
+    def draw_entry(step):
+        partition, offset = int(draw.random() < 0.1), max(0, 2 ** (2 * step) + draw.randrange(-3, 3))
+        record = draw.choice([b"a", b"b", b"c", b"d", None])
+        write = Entry({partition: offset}, partition, offset, draw.randrange(3), record, digest=5 * bool(record))
+        return draw.choice([write] * 9 + [Entry(write.read)])
+
+    for step in range(30):
+        ids = [b"%d" % n for n in range(step, 3 * step + 8)]
+        tasks = [(number, {id_: draw_entry(draw.randint(0, step)) for id_ in draw.sample(ids, 8)}) for number in (0, 1)]
+        outcomes = []
+        for store, few in zip(stores, (3, 0), strict=True):
+            monkeypatch.setattr(block_format, "FEW_SLOTS", few)
+            outcomes.append((resolve_in(store, results_of(*tasks)), store.get(ids), store.fingerprint))
+        assert outcomes[0] == outcomes[1]
+    for store in stores:
+        store.close()
