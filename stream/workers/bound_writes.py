@@ -11,16 +11,26 @@ import pyarrow as pa
 
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.primitives.columns.joined_rows import Lookup, join, where
 from tocsin.index.segments.digests import row_digests
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.index.updates.loading.loader import BoundRows, Loader
 from tocsin.schemas.codecs.registry.framing import PREFIX_BYTES, has_prefix
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Subscription
-from tocsin.stream.base.common.arrow_columns import from_arrow, to_arrow, to_list
+from tocsin.stream.base.common.arrow_columns import from_arrow, to_arrow
 from tocsin.stream.kafka.formats import pieces, rows
-from tocsin.stream.kafka.formats.entries import Entry, encode_writes, write_entry
+from tocsin.stream.kafka.formats.entries import LAST_MILLIS, Entry, write_entry
 from tocsin.stream.kafka.partitioners import PartitionCheck
+
+_INTEGERS = np.array([[2**7 - 1, 2**8 - 1, 2**16 - 1, 2**32 - 1, 2**63 - 1], [0, 1, 2, 4, 8], [0, *range(0xCC, 0xD0)]])
+_LENGTHS = np.array([[2**8 - 1, 2**16 - 1, 2**32 - 1], [1, 2, 4], range(0xC4, 0xC7)])
+"""MessagePack's formats of an integer, and of a byte string's length: their largest numbers, sizes and tags."""
+
+_CELL_BYTES = 16
+
+_ENTRY_HEADS = ByteRows.of([b"%c\xa4read\x81" % (0x80 + fields) for fields in (4, 5, 6)])
+"""The beginning of an entry, by its number of optional fields."""
 
 
 class BoundWrites(NamedTuple):
@@ -83,9 +93,41 @@ def encode_entries(writes: Sequence[BoundWrites], advance: Callable[[], None]) -
     for start, stop in pieces.pieces(ids.lengths(order) + records.lengths(order)):
         advance()
         own = order[start:stop]
-        listed = to_list(to_arrow(records.take(own)))
-        entries = encode_writes(partitions[own], offsets[own], millis[own], listed, digests[own])
-        yield rows.record_batch(rows.Kind.CHANGE, to_arrow(ids.take(own)), entries)
+        entries = encode_writes(partitions[own], offsets[own], millis[own], records.take(own), digests[own])
+        yield rows.record_batch(rows.Kind.CHANGE, to_arrow(ids.take(own)), to_arrow(entries))
+
+
+def encode_writes(
+    partitions: Int64s, offsets: Int64s, timestamps: Int64s, records: ByteRows, digests: Int64s
+) -> ByteRows:
+    """Return what `encode_entry` writes for ids that have one record each, an accepted subscription."""
+    millis = timestamps.copy()
+    while (is_finer := millis > LAST_MILLIS).any():
+        millis[is_finer] //= 1000
+    has_time, has_digest = millis >= 0, digests != 0  # an entry omits the fields that have their defaults
+    partition, offset = _encode_numbers(partitions), _encode_numbers(offsets)
+    return join(
+        Lookup(_ENTRY_HEADS, has_time.astype(np.int32) + has_digest),
+        *(partition, offset, b"\xa9partition", partition, b"\xa6offset", offset),
+        *(where(has_time, b"\xa9timestamp"), _encode_numbers(millis, is_present=has_time)),
+        *(b"\xa6record", _encode_numbers(np.diff(records.offsets), _LENGTHS), records),
+        *(where(has_digest, b"\xa6digest"), _encode_numbers(digests, is_present=has_digest)),
+    )
+
+
+def _encode_numbers(
+    numbers: Int64s, formats: Int64s = _INTEGERS, is_present: npt.NDArray[np.bool_] | bool = True
+) -> Lookup:
+    """Return the shortest MessagePack of numbers that are not negative."""
+    limits, sizes, tags = formats
+    chosen, rows = limits.searchsorted(numbers), np.arange(len(numbers))
+    cells = np.empty((len(numbers), 2), ">u8")  # each number ends its cell, and the tag overwrites a leading zero
+    cells[:, 1] = numbers
+    data, bounds = cells.view(np.uint8).ravel(), np.zeros(2 * len(numbers) + 1, np.int64)
+    bounds[2::2] = _CELL_BYTES * (rows + 1)
+    bounds[1::2] = starts = bounds[2::2] - 1 - sizes[chosen]
+    data[starts] = np.where(sizes[chosen] > 0, tags[chosen], numbers)
+    return Lookup(ByteRows(data, bounds), np.where(is_present, 2 * rows + 1, -1))  # even rows are the gaps
 
 
 def _find_valid_keys(keys: ByteRows, partitions: Int64s, limit: int, placing: PartitionCheck) -> npt.NDArray[np.bool_]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import chain, groupby, pairwise
 from typing import Any, cast
@@ -42,6 +42,9 @@ from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.workers.bound_writes import bind_batch
 from tocsin.stream.workers.changes import Changes, Position
 from tocsin.stream.workers.task_progress import TaskProgress
+
+RECORDS_AT_ONCE, BYTES_AT_ONCE = 125_000, 2**23
+"""Spark's batches are joined up to these sizes, because each batch makes its templates anew."""
 
 
 class IndexTask(msgspec.Struct, frozen=True):
@@ -178,9 +181,32 @@ def _skip_below(start: Offsets, batch: pa.RecordBatch) -> pa.RecordBatch:
     return batch if is_new.all() else batch.filter(is_new)
 
 
+def _join_batches(batches: Iterable[pa.RecordBatch], advance: Callable[[], None]) -> Iterator[pa.RecordBatch]:
+    """Join consecutive batches up to `RECORDS_AT_ONCE` and `BYTES_AT_ONCE`. A larger one stays as it is."""
+    group: list[pa.RecordBatch] = []
+    count = size = 0
+    for batch in batches:
+        advance()
+        if group and (count + batch.num_rows > RECORDS_AT_ONCE or size + batch.nbytes > BYTES_AT_ONCE):
+            yield _concatenate(group)
+            group, count, size = [], 0, 0
+        group.append(batch)
+        count += batch.num_rows
+        size += batch.nbytes
+    if group:
+        yield _concatenate(group)
+
+
+def _concatenate(batches: list[pa.RecordBatch]) -> pa.RecordBatch:
+    if len(batches) == 1:
+        return batches[0]
+    columns = [pa.concat_arrays(parts) for parts in zip(*(batch.columns for batch in batches), strict=True)]
+    return pa.RecordBatch.from_arrays(columns, schema=batches[0].schema)
+
+
 def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
     changes, progress = Changes(), TaskProgress(task.spool.folder)
-    unread = (_skip_below(task.start, batch) for batch in batches)
+    unread = _join_batches((_skip_below(task.start, batch) for batch in batches), progress.advance)
     yield from spool.spill(task.spool, (row for batch in unread for row in _read_batch(task, batch, changes, progress)))
     if not changes.counts.records:
         return

@@ -19,6 +19,7 @@ from tocsin.index.segments.stored_subscriptions import StoredSubscriptions, enco
 from tocsin.index.updates.loading import roles
 from tocsin.index.updates.loading.roles import Column, Role
 from tocsin.index.updates.loading.sites import fill_sites
+from tocsin.index.updates.loading.text_columns import json_content, json_contents, msgpack_texts, utf8_rows
 from tocsin.index.updates.loading.tracing import Template
 from tocsin.schemas.alerts import encode_policy
 from tocsin.schemas.codecs.json_codec import encode_subscription
@@ -28,6 +29,9 @@ from tocsin.schemas.values import SCORE_SCALE
 
 _encode_json = msgspec.json.Encoder().encode
 _encode_msgpack = msgspec.msgpack.Encoder().encode
+
+_MANY_TEXTS = 128
+"""Fewer strings are faster to encode one by one."""
 
 
 class Variable(NamedTuple):
@@ -141,16 +145,29 @@ def _choose_json_encoder(variable: Variable) -> Callable[[Any], bytes]:
     """A string is encoded without its quotes, because a scope has other ones."""
     if variable.role is roles.VALIDITY:
         return lambda instant: _encode_json(as_time(instant))
-    return (lambda text: _encode_json(text)[1:-1]) if isinstance(variable.values[0], str) else _encode_json
+    return json_content if isinstance(variable.values[0], str) else _encode_json
 
 
 def _splice(text: bytes, columns: Mapping[bytes, tuple[Callable[[Any], bytes], Column]]) -> ByteRows | None:
     """Replace each encoded placeholder in a text by its encoded column. Return None if the text has none."""
     if len(pieces := _split(text, columns)) == 1:
         return None
-    encoded = {placeholder: ByteRows.of(list(map(*columns[placeholder]))) for placeholder in set(pieces[1::2])}
-    parts: list[JoinedColumn] = [encoded[piece] if place % 2 else piece for place, piece in enumerate(pieces) if piece]
+    encoded = {placeholder: _encode_column(*columns[placeholder]) for placeholder in set(pieces[1::2])}
+    parts: list[JoinedColumn] = []
+    for place, piece in enumerate(pieces):
+        if piece:
+            parts += encoded[piece] if place % 2 else [piece]
     return join(*parts)
+
+
+def _encode_column(encode: Callable[[Any], bytes], column: Column) -> list[JoinedColumn]:
+    """Return columns whose concatenation is the encoding of each value."""
+    if len(column) >= _MANY_TEXTS and isinstance(column[0], str):
+        if encode is _encode_msgpack:
+            return msgpack_texts(column)
+        if encode is json_content:
+            return json_contents(column)
+    return [ByteRows.of(list(map(encode, column)))]
 
 
 def _split(text: bytes, placeholders: Collection[bytes]) -> list[bytes]:
@@ -175,7 +192,7 @@ def _encode_values(column: Column) -> ByteRows:
     if len(column) == 1:
         return ByteRows.of([value_bytes(column[0])])
     if isinstance(column[0], str):
-        return join(b"s", ByteRows.of(list(map(str.encode, column))))
+        return join(b"s", utf8_rows(column))
     numbers = np.array(column)
     is_whole = numbers == numbers.astype(np.int64)
     encoded = np.empty(len(numbers), [("kind", "u1"), ("bits", "<i8")])

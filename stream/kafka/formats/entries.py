@@ -2,12 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import repeat
-
 import msgspec
-import numpy as np
-import numpy.typing as npt
 
 ATOMIC_HEADER = "tocsin.atomic"
 """Marks the records of a transaction on the subscriptions topic that events must see completely or not at all."""
@@ -79,23 +74,6 @@ def write_entry(partition: int, offset: int, timestamp: int) -> Entry:
     while timestamp > LAST_MILLIS:
         timestamp //= 1000
     return Entry({partition: offset}, partition, offset, max(timestamp, -1))
-
-
-def encode_writes(
-    partitions: npt.NDArray[np.integer],
-    offsets: npt.NDArray[np.integer],
-    timestamps: npt.NDArray[np.integer],
-    records: Sequence[bytes],
-    digests: npt.NDArray[np.integer],
-) -> list[bytes]:
-    """Return the encoded entries of ids that have one record each, an accepted subscription. All are columns."""
-    millis = np.maximum(timestamps.astype(np.int64), -1)
-    while (is_finer := millis > LAST_MILLIS).any():
-        millis[is_finer] //= 1000
-    places = partitions.tolist(), offsets.tolist()
-    read = [{partition: offset} for partition, offset in zip(*places, strict=True)]
-    entries = map(Entry, read, *places, millis.tolist(), records, repeat(False), repeat(False), digests.tolist())
-    return list(map(encode_entry, entries))
 
 
 def supersedes(new: Entry, old: Entry) -> bool:

@@ -3,11 +3,10 @@
 from functools import reduce
 
 import msgspec
-import numpy as np
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tocsin.stream.kafka.formats.entries import Entry, decode_entry, encode_entry, encode_writes, merge, write_entry
+from tocsin.stream.kafka.formats.entries import Entry, decode_entry, encode_entry, merge, write_entry
 
 
 def write(partition, offset, timestamp):
@@ -40,12 +39,3 @@ def test_the_stored_format_is_stable():
     stored = b"\x85\xa4read\x81\x02\x07\xa9partition\x02\xa6offset\x05\xa9timestamp\x09\xa6record\xc4\x02{}"
     assert decode_entry(stored) == Entry({2: 7}, 2, 5, 9, b"{}")
     assert encode_entry(decode_entry(stored)) == stored
-
-
-def test_columns_of_writes_are_encoded_like_single_entries():
-    times = [-5, -1, 0, 1_700_000_000_000, 1_700_000_000_000_000, 2**63 - 1]
-    rows = [(n % 2, 2 ** (8 * n), time, b"{}" * n, n << 60) for n, time in enumerate(times)]
-    partitions, offsets, _, records, digests = zip(*rows, strict=True)
-    single = [msgspec.structs.replace(write_entry(*row[:3]), record=row[3], digest=row[4]) for row in rows]
-    encoded = encode_writes(*map(np.array, (partitions, offsets, times)), records, np.array(digests))
-    assert encoded == list(map(encode_entry, single))

@@ -1,16 +1,22 @@
 """An indexing task gives the same results whether it loads its records in columns or decodes each alone."""
 
+import random
+
 import msgspec
+import numpy as np
 import pytest
 
 from tests.support.failing_builds import fail_builds
 from tests.support.stream.worker_records import absorb_task, records
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.segments.segment import Segment
 from tocsin.index.updates.loading import loader
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
 from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats.entries import encode_entry, write_entry
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.workers import indexer
+from tocsin.stream.workers.bound_writes import encode_writes
 
 USUAL = [(b"s%d" % n, {"filter": f"a = {n}", "topic": f"t{n % 2}", "labels": {"user": f"u{n}"}}) for n in range(90)]
 POLICIES = [(b"p%d" % n, {"filter": f"t has 'w{n}'", "alert": {"cooldown": "1m"}}) for n in range(70)]
@@ -56,3 +62,25 @@ def test_both_routes_give_the_same_segments_entries_and_dead_letters(changes, fa
     assert sum(decoded) < sum(map(len, BATCHES)) - 50
     monkeypatch.setattr(loader, "MIN_ROWS", 10**9)
     assert in_columns == index(tmp_path / "alone", **changes)
+
+
+@pytest.mark.parametrize("limit", ["RECORDS_AT_ONCE", "BYTES_AT_ONCE"])
+def test_small_batches_share_their_templates_up_to_a_limit(limit, tmp_path, monkeypatch):
+    sizes, bind = [], indexer.bind_batch
+    monkeypatch.setattr(indexer, "bind_batch", lambda *given: sizes.append(len(given[2])) or bind(*given))
+    joined = index(tmp_path / "joined")
+    monkeypatch.setattr(indexer, limit, 1)
+    assert index(tmp_path / "apart") == joined
+    assert sizes == [sum(map(len, BATCHES)), *map(len, BATCHES)]
+
+
+def test_columns_of_writes_are_encoded_like_single_entries():
+    choose = random.Random(1).choice
+    numbers = [0, 2**63 - 1, *(2**bits + step for bits in (7, 8, 16, 32) for step in (-1, 0))]
+    times = [-5, -1, 1_700_000_000_000, 1_700_000_000_000_000, *numbers]
+    values = [b"x" * length for length in (2, 127, 128, 255, 256, 65_535, 65_536)]
+    writes = [(choose(numbers), choose(numbers), choose(times), choose(values), choose(numbers)) for _ in range(300)]
+    *positions, bodies, digests = zip(*writes, strict=True)
+    single = [msgspec.structs.replace(write_entry(*one[:3]), record=one[3], digest=one[4]) for one in writes]
+    encoded = encode_writes(*map(np.array, positions), ByteRows.of(bodies), np.array(digests))
+    assert encoded.to_list() == list(map(encode_entry, single))
