@@ -53,16 +53,21 @@ class Outcome(msgspec.Struct):
     segments: int
     bytes_by_part: dict[str, float]
     """Bytes per subscription of the engine's arrays, ids, bodies and labels."""
+    keywords: bool = False
 
 
 def report(outcome: Outcome, console: Console) -> None:
     """Replace the stored row with the same size and form, print the table and draw the plot."""
     file = RESULTS / "bulk_load.json"
-    rows = [row for row in read_rows(file, Outcome) if (row.size, row.text) != (outcome.size, outcome.text)] + [outcome]
-    rows.sort(key=lambda row: (row.text, row.size))
+    rows = [row for row in read_rows(file, Outcome) if _key(row) != _key(outcome)] + [outcome]
+    rows.sort(key=_key)
     write_json(file, rows)
     console.print(_table(rows))
     _draw(rows, RESULTS / "bulk_load.png")
+
+
+def _key(row: Outcome) -> tuple[bool, bool, int]:
+    return row.keywords, row.text, row.size
 
 
 def _table(rows: list[Outcome]) -> Table:
@@ -87,7 +92,7 @@ def _table(rows: list[Outcome]) -> Table:
 
 
 def _form(row: Outcome) -> str:
-    return "text" if row.text else "tree"
+    return "keywords" if row.keywords else "text" if row.text else "tree"
 
 
 def _draw(rows: list[Outcome], file: Path) -> None:

@@ -1,32 +1,45 @@
 """Measure the time and memory from starting a job on a full subscriptions topic to its first match.
 
 Workload: advertising contracts (`benchmarks.workloads.ads`, seed 1) as JSON expression trees or, with ``--text``, as
-filter text. The subscriptions and one event are published before the job starts. The time runs from the start of the
-process to the event's notification. ``--restart`` then starts the job again on the existing index. Memory is the
-proportional set size, sampled once per second, so index pages count once across processes.
+filter text. ``--keywords`` takes the keyword queries of `benchmarks.scale.workload` instead. The subscriptions and one
+event are published before the job starts. The time runs from the start of the process to the event's notification.
+``--restart`` then starts the job again on the existing index. Memory is the proportional set size, sampled once per
+second, so index pages count once across processes.
 
-Command: ``python -m benchmarks.bulk_load [--size 1000000] [--text] [--restart] [--seed 1]``
+With ``--release``, the present code and that release take turns. Their ratios are printed, and nothing is stored.
+
+Command: ``python -m benchmarks.bulk_load [--size 1000000] [--text | --keywords] [--restart] [--seed 1]
+[--release 0.5.0] [--rounds 3]``
 """
 
 from __future__ import annotations
 
+import re
 import tempfile
 import time
 from collections import defaultdict
-from itertools import pairwise
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from itertools import islice, pairwise
 from pathlib import Path
+from statistics import median
 from typing import NamedTuple
 
+import msgspec
 import psutil
 from confluent_kafka import Consumer, Producer
 from rich.console import Console
 
 from benchmarks.bulk_load.report import Memory, Outcome, Phases, report
 from benchmarks.harness.subscription_records import SLICE, matching_event, records, sample
+from benchmarks.regressions.run import find_release
+from benchmarks.scale.workload import KeywordLoad
 from benchmarks.support.command import count, parser
 from benchmarks.support.processes import children_of
+from benchmarks.support.releases import job_command
 from benchmarks.support.results import require_folder
 from benchmarks.support.sampler import Watch
+from benchmarks.workloads.keywords import ATTRIBUTE
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.index.segments.manifest import latest
@@ -45,12 +58,14 @@ PROGRESS_SECONDS = 20.0
 
 
 class Load(NamedTuple):
-    """The number of subscriptions, whether they are filter text, whether the job then restarts, and the seed."""
+    """The options of one load. ``release`` is the import folder of a release to run instead of the present code."""
 
     size: int
     text: bool
     restart: bool
     seed: int = 1
+    keywords: bool = False
+    release: Path | None = None
 
 
 class MemoryWatch(Watch):
@@ -77,13 +92,35 @@ def main() -> None:
     """Measure one size, store its row, and update the table and plot."""
     arguments = parser("benchmarks.bulk_load", __doc__)
     arguments.add_argument("--size", type=count, default=1_000_000, help="number of subscriptions (1,000,000)")
-    arguments.add_argument("--text", action="store_true", help="publish filter text instead of expression trees")
+    forms = arguments.add_mutually_exclusive_group()
+    forms.add_argument("--keywords", action="store_true", help="publish keyword queries instead of contracts")
+    forms.add_argument("--text", action="store_true", help="publish filter text instead of expression trees")
     arguments.add_argument("--restart", action="store_true", help="also measure a restart on the existing index")
-    arguments.add_argument("--seed", type=int, default=1, help="seed of the subscriptions (1)")
+    arguments.add_argument("--seed", type=int, default=1, help="seed of the contracts (1)")
+    arguments.add_argument("--release", help="compare with this version, git revision or checkout")
+    arguments.add_argument("--rounds", type=count, default=3, help="loads of each version in a comparison (3)")
     options = arguments.parse_args()
     require_folder()
     console = Console(width=150)
-    report(measure_load(Load(options.size, options.text, options.restart, options.seed), console), console)
+    load = Load(options.size, options.text or options.keywords, options.restart, options.seed, options.keywords)
+    if options.release:
+        compare(load, find_release(options.release), options.rounds, console)
+    else:
+        report(measure_load(load, console, with_phases=not load.keywords), console)
+
+
+def compare(load: Load, release: Path, rounds: int, console: Console) -> None:
+    """Load with the present code and with a release in turns, and print their medians."""
+    versions = load, load._replace(release=release)
+    pairs = [[measure_load(version, console, with_phases=False) for version in versions] for _ in range(rounds)]
+    figures = {
+        "first match, s": [[outcome.load_seconds for outcome in pair] for pair in pairs],
+        "memory, MB": [[outcome.memory.all for outcome in pair] for pair in pairs],
+    }
+    for name, measured in figures.items():
+        present, released = map(median, zip(*measured, strict=True))
+        ratios = ", ".join(f"{ours / theirs:.2f}" for ours, theirs in measured)
+        console.print(f"{name}: {present:,.1f} for {released:,.1f}, {present / released:.2f} times (rounds: {ratios})")
 
 
 def measure_load(load: Load, console: Console, with_phases: bool = True) -> Outcome:
@@ -101,18 +138,19 @@ def _measure(bootstrap: str, folder: Path, options: Load, phases: Phases | None,
     settings = _settings(bootstrap, folder)
     ensure_topics(settings)
     console.print(f"putting {options.size:,} records on the topic")
-    _publish(settings, options.size, options.seed, options.text, console)
-    seconds, memory = _first_match(settings, folder, options.seed, console)
+    _publish(settings, options, console)
+    seconds, memory = _first_match(settings, folder, options, console)
     console.print(f"loaded: first match after {seconds:.1f} s, {memory}")
     segments = [Segment.open(folder / "index", entry.segment.name) for entry in latest(folder / "index").segments]
-    restarted = _first_match(settings, folder, options.seed, console) if options.restart else (None, None)
+    restarted = _first_match(settings, folder, options, console) if options.restart else (None, None)
     console.print(f"restarted: {restarted}")
     parts = defaultdict[str, float](float)
     for segment in segments:
         for array, data in segment.file.arrays.items():
             parts[array.split("/")[0]] += data.nbytes / options.size
     return Outcome(
-        options.size, options.text, seconds, restarted[0], phases, memory, restarted[1], len(segments), dict(parts)
+        options.size, options.text, seconds, restarted[0], phases, memory, restarted[1], len(segments), dict(parts),
+        options.keywords,
     )  # fmt: skip
 
 
@@ -130,27 +168,42 @@ def _settings(bootstrap: str, folder: Path) -> Settings:
     )
 
 
-def _publish(settings: Settings, size: int, seed: int, text: bool, console: Console) -> None:
+def _slices(load: Load) -> Iterator[Iterable[tuple[str, bytes]]]:
+    """Yield the records of the subscriptions, `SLICE` at a time."""
+    keywords = KeywordLoad(SLICE) if load.keywords else None
+    for first in range(0, load.size, SLICE):
+        size = min(SLICE, load.size - first)
+        yield islice(keywords.next_slice().items(), size) if keywords else records(load.seed, first, size, load.text)
+
+
+def _matching_event(load: Load) -> bytes:
+    if not load.keywords:
+        return matching_event(load.seed)
+    _, body = next(iter(next(_slices(load))))
+    return msgspec.json.encode({ATTRIBUTE: " ".join(re.findall(r"'(\w+)'", body.decode()))})
+
+
+def _publish(settings: Settings, load: Load, console: Console) -> None:
     """Generate and publish the subscriptions. This is not part of the measured time."""
     producer = Producer(clients.producer(settings) | {"queue.buffering.max.messages": 2_000_000, "linger.ms": 50})
-    for first in range(0, size, SLICE):
-        for id_, body in records(seed, first, min(SLICE, size - first), text):
+    for number, own in enumerate(_slices(load), 1):
+        for id_, body in own:
             producer.produce(settings.topics.subscriptions, body, id_)
         producer.flush()
-        if size > SLICE:
-            console.print(f"  {min(first + SLICE, size):,} published")
+        if load.size > SLICE:
+            console.print(f"  {min(number * SLICE, load.size):,} published")
 
 
-def _first_match(settings: Settings, folder: Path, seed: int, console: Console) -> tuple[float, Memory]:
+def _first_match(settings: Settings, folder: Path, load: Load, console: Console) -> tuple[float, Memory]:
     """Start the job with one event waiting; return the seconds to its notification, and stop the job."""
     consumer = Consumer(clients.reader(settings) | {"enable.partition.eof": False})
     consumer.subscribe([settings.topics.notifications])
     while not consumer.assignment():
         consumer.poll(0.1)
     producer = Producer(clients.producer(settings))
-    producer.produce(settings.topics.events, matching_event(seed))
+    producer.produce(settings.topics.events, _matching_event(load))
     producer.flush()
-    with JobProcess(settings, folder) as job, MemoryWatch(job.pid) as memory:
+    with _running(settings, folder, load.release) as job, MemoryWatch(job.pid) as memory:
         began = logged = time.monotonic()
         while (message := consumer.poll(0.2)) is None or message.error() is not None:
             job.check()
@@ -163,6 +216,19 @@ def _first_match(settings: Settings, folder: Path, seed: int, console: Console) 
         time.sleep(1.0)
     consumer.close()
     return seconds, memory.most
+
+
+@contextmanager
+def _running(settings: Settings, folder: Path, release: Path | None) -> Iterator[JobProcess]:
+    # Not in the repository, because a release's workers import from their working directory.
+    job = JobProcess(settings, folder, working_folder=folder)
+    if release is not None:
+        job.command = job_command(settings, folder)
+    try:
+        job.start(**({} if release is None else {"PYTHONPATH": str(release)}))
+        yield job
+    finally:
+        job.stop()
 
 
 def _phases(folder: Path, seed: int, text: bool, count: int) -> Phases:

@@ -8,7 +8,8 @@ Latency runs from an event's publication to the arrival of its first notificatio
 * Then ``--import-size`` new ones are published at once. The events count until these are indexed.
 * The present code repeats the import with ``subscriptions.max_wait_seconds`` set to ``--max-wait``.
 
-Command: ``python -m benchmarks.updates.latency [--size 20000] [--updates 0 20 200] [--import-size 100000]``
+Command: ``python -m benchmarks.updates.latency [--size 20000] [--updates 0 20 200] [--import-size 100000]
+[--release 0.5.0]``
 """
 
 from __future__ import annotations
@@ -28,8 +29,9 @@ from confluent_kafka import Producer
 
 from benchmarks.harness.job import BenchJob, loading_seconds
 from benchmarks.harness.load import LatencyProbe, LoadGenerator
+from benchmarks.regressions.run import find_release
 from benchmarks.support import command
-from benchmarks.support.releases import check_out
+from benchmarks.support.releases import RELEASES
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.tables import format_figures
 from benchmarks.workloads.saved_searches import KINDS, SavedSearches
@@ -39,7 +41,7 @@ from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.commit.trace import BatchTrace
 from tocsin.stream.kafka import clients
 
-RELEASE = "c7a8527"
+RELEASE = list(RELEASES)[-1]
 EVENTS = 2_000
 SETTLING_SECONDS = 3.0
 """Each rate of updates runs for this long before it is measured."""
@@ -143,7 +145,7 @@ def main(argv: Sequence[str] | None = None) -> None:
         setting = f"subscriptions.max_wait_seconds={options.max_wait}"
         rows += measure(f"present, waiting at most {options.max_wait:g} s", options, (), None, setting)
     if options.release:
-        rows += measure(options.release, options, options.updates, check_out(options.release))
+        rows += measure(options.release, options, options.updates, find_release(options.release))
     write_json(RESULTS / "update_latency.json", rows)
     header = ("Code", "Phase", "Seconds", "p50, ms", "p99, ms", "Longest, ms", "Median wait for the index, ms")
     figures = ((row.contender, row.phase, row.seconds, row.p50, row.p99, row.longest, row.wait) for row in rows)
@@ -161,7 +163,7 @@ def parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--warm-up", type=optional, default=45.0, help="seconds of load before measuring (45)")
     parser.add_argument("--import-size", type=int, default=100_000, help="0 omits the import (100,000)")
     parser.add_argument("--max-wait", type=optional, default=1.0, help="0 omits the second import (1)")
-    parser.add_argument("--release", default=RELEASE, metavar="COMMIT", help=f"'' omits the release ({RELEASE})")
+    parser.add_argument("--release", default=RELEASE, help=f"version, revision or checkout; '' omits it ({RELEASE})")
     return parser.parse_args(argv)
 
 
