@@ -40,7 +40,9 @@ from functools import partial
 from itertools import accumulate
 from typing import NamedTuple
 
+import numpy as np
 import pyarrow as pa
+import pyarrow.compute as pc
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets, at_least, covers, distance
@@ -231,10 +233,10 @@ class TransactionalOutput(TransactionalProducer):
                     raise self._overdue_part(parts)
         return CommitResult(time.monotonic() - began, letters, past_retention)
 
-    def commit_rows(self, part: Sequence[Row]) -> Counter[tuple[str, str]]:
+    def commit_rows(self, part: Sequence[Row] | pa.Table) -> Counter[tuple[str, str]]:
         """Commit rows in order without offsets, and return the number of dead letters by source topic and reason.
 
-        A transaction can end after any row.
+        A transaction can end after any row. The rows of a table can be produced a column at a time.
 
         Raises
         ------
@@ -243,7 +245,7 @@ class TransactionalOutput(TransactionalProducer):
         """
         return self.commit_at(part, None).dead_letters
 
-    def commit_at(self, part: Sequence[Row], progress: Callable[[int], Progress] | None) -> CommitResult:
+    def commit_at(self, part: Sequence[Row] | pa.Table, progress: Callable[[int], Progress] | None) -> CommitResult:
         """Like `commit_rows`, but each transaction also commits the ``progress`` for the number of rows up to its end.
 
         Raises
@@ -252,7 +254,7 @@ class TransactionalOutput(TransactionalProducer):
             As for `commit`.
         """
         began, letters, start, failures = time.monotonic(), Counter[tuple[str, str]](), 0, 0
-        sizes = list(accumulate([len(key or b"") + len(value) for _, key, value in part], initial=0))
+        sizes = _running_sizes(part)
         while True:
             stop = min(max(bisect_right(sizes, sizes[start] + self.budget.limit) - 1, start + 1), len(part))
             size, reached = sizes[stop] - sizes[start], None if progress is None else progress(stop)
@@ -261,7 +263,7 @@ class TransactionalOutput(TransactionalProducer):
                 if stop == len(part):
                     return CommitResult(time.monotonic() - began, letters)
             elif stop - start <= 1 and (failures := failures + 1) == LAST_ATTEMPTS:
-                content = f"the record with the key {part[start][1]!r:.80}" if part else "the offsets"
+                content = f"the record with the key {_key_at(part, start)!r:.80}" if len(part) else "the offsets"
                 raise overdue_error(self._settings, self.name, content, size)
 
     def keep_alive(self) -> None:
@@ -329,17 +331,24 @@ class TransactionalOutput(TransactionalProducer):
         content = describe_output(*places[0]) if places else "the output of a micro-batch"
         return overdue_error(self._settings, self.name, content, parts.size)
 
-    def _commit_slice(self, rows: Sequence[Row], size: int, progress: Progress | None, is_last: bool) -> bool:
+    def _commit_slice(
+        self, rows: Sequence[Row] | pa.Table, size: int, progress: Progress | None, is_last: bool
+    ) -> bool:
         """Write rows in a transaction of their own. Return False if the brokers were too slow."""
+        if isinstance(rows, pa.Table):
+            batches = rows.to_batches()
+            write, demand = partial(self._writer.write_batches, batches), self._demands.of_batches(batches)
+        else:
+            write, demand = partial(self._writer.write, rows), self._demands.of_rows(rows)
 
         def fill() -> None:
-            self._writer.write(rows)
+            write()
             if progress is not None:
                 self._writer.write([progress.row])
                 self._add_offsets(progress.offsets, size, progress.metadata)
 
         with self._busy:
-            if not self._transact(fill, is_last, self._demands.of_rows(rows)):
+            if not self._transact(fill, is_last, demand):
                 self.budget.record_timeout(size)
                 return False
             self.budget.record_commit(size, time.monotonic() - self._opened_at, self._writer.waited)
@@ -360,3 +369,16 @@ class TransactionalOutput(TransactionalProducer):
         self._reach("produced")
         call_with_retries(self._send_offsets, end, metadata)
         self._reach("offsets-sent")
+
+
+def _running_sizes(part: Sequence[Row] | pa.Table) -> list[int]:
+    """Return the bytes of keys and values before each row, and of all rows."""
+    if not isinstance(part, pa.Table):
+        return list(accumulate([len(key or b"") + len(value) for _, key, value in part], initial=0))
+    keys, values = (pc.binary_length(part[name]).fill_null(0).to_numpy() for name in ("key", "value"))
+    sizes: list[int] = np.append(0, (keys + values).cumsum(dtype=np.int64)).tolist()
+    return sizes
+
+
+def _key_at(part: Sequence[Row] | pa.Table, row: int) -> object:
+    return part["key"][row].as_py() if isinstance(part, pa.Table) else part[row][1]

@@ -18,7 +18,7 @@ from tocsin.schemas.records import DeadLetter
 from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.destination_checks import DestinationChecks, FailedRecords, Gate
-from tocsin.stream.kafka.bulk_produce import BulkProducer
+from tocsin.stream.kafka.bulk_produce import ANY_PARTITION, BulkProducer
 from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record, header_bytes
 from tocsin.stream.kafka.encoding.alert_log import split_message
@@ -112,11 +112,13 @@ class RecordWriter:
         return self.checks.blame(self._reports)
 
     def write_batches(self, batches: Iterable[pa.RecordBatch]) -> list[Row]:
-        """Like `write`, but hand plain notifications to the producer a column at a time."""
+        """Like `write`, but hand plain notifications and entries of the state to the producer a column at a time."""
         others: list[Row] = []
         for batch in batches:
             if self._bulk is not None and self._is_plain(batch):
-                self._write_column(self._bulk, batch)
+                self._write_column(self._bulk, batch, self._notifications)
+            elif self._bulk is not None and _has_only_entries(batch):
+                self._write_column(self._bulk, batch, self._state, partition=0)
             else:
                 others += self.write(rows_of(batch))
         return others
@@ -178,13 +180,15 @@ class RecordWriter:
         sizes = pc.add(pc.binary_length(keys).fill_null(0), pc.binary_length(values))
         return bool(pc.max(sizes).as_py() <= self._topics.record_bytes[self._notifications])
 
-    def _write_column(self, bulk: BulkProducer, batch: pa.RecordBatch) -> None:
+    def _write_column(
+        self, bulk: BulkProducer, batch: pa.RecordBatch, topic: str, partition: int = ANY_PARTITION
+    ) -> None:
         _, keys, values = batch.columns
         backlog = COLUMN_BACKLOG_BYTES // (batch.nbytes // batch.num_rows + QUEUED_RECORD_BYTES)
         while len(values):
             while len(self._producer) > backlog:
                 self._await_room()
-            queued = bulk.produce(self._notifications, keys, values)
+            queued = bulk.produce(topic, keys, values, partition)
             keys, values = keys[queued:], values[queued:]
             if len(values):
                 self._await_room()
@@ -313,3 +317,10 @@ class RecordWriter:
         key, value, headers = dead_letter_record(letter, self._topics.record_bytes[self._dead_letters], destination)
         self.send(self._dead_letters, key, value, headers)
         self.letters[letter.topic, letter.reason] += 1
+
+
+def _has_only_entries(batch: pa.RecordBatch) -> bool:
+    """Return whether all rows are records of the state topic, and none is a tombstone."""
+    kinds, _, values = batch.columns
+    is_state = batch.num_rows and (kinds.to_numpy() == Kind.STATE).all()
+    return bool(is_state and pc.min(pc.binary_length(values)).as_py())

@@ -27,7 +27,7 @@ from confluent_kafka import KafkaError, KafkaException, Producer, cimpl
 CHECKED_VERSIONS = ("2.13.0", "2.13.2", "2.14.0", "2.14.2", "2.15.0", "2.15.1", "2.16.0", "2.16.1", "2.16.2")
 """The versions of confluent-kafka whose source has been checked."""
 
-_ANY_PARTITION = -1
+ANY_PARTITION = -1
 _COPY = 2
 """``RD_KAFKA_MSG_F_COPY``. librdkafka always copies the keys."""
 
@@ -69,7 +69,7 @@ class BulkProducer:
         is_plain = isinstance(producer, cimpl.Producer) and type(producer).produce is cimpl.Producer.produce
         return cls(producer, library) if is_plain else None
 
-    def produce(self, topic: str, keys: pa.BinaryArray, values: pa.BinaryArray) -> int:
+    def produce(self, topic: str, keys: pa.BinaryArray, values: pa.BinaryArray, partition: int = ANY_PARTITION) -> int:
         """Queue records in order until the queue is full, and return their number.
 
         Raises
@@ -88,7 +88,7 @@ class BulkProducer:
             raise _produce_error(self._library.rd_kafka_last_error())
         try:
             queued: int = self._library.rd_kafka_produce_batch(
-                handle, _ANY_PARTITION, _COPY, messages.ctypes.data, len(messages)
+                handle, partition, _COPY, messages.ctypes.data, len(messages)
             )
         finally:
             self._library.rd_kafka_topic_destroy(handle)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from itertools import islice, repeat
 
 import msgspec
 import numpy as np
@@ -14,6 +13,7 @@ import pyarrow.compute as pc
 from tocsin.stream.base.common.arrow_columns import to_list
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.entries import Entry, decode_entry, encode_entry
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.formats.transaction_parts import Row
@@ -40,7 +40,8 @@ class Changelog:
     def __init__(self, output: TransactionalOutput, enabled: bool) -> None:
         self._output = output
         self._enabled = enabled
-        self._rows: list[Row] = []
+        self._batches: list[pa.RecordBatch] = []
+        self._rows: list[Row] = []  # they follow the batches
         self._bytes = 0
         self._letters = Counter[tuple[str, str]]()
 
@@ -54,16 +55,17 @@ class Changelog:
         if not (self._enabled and len(ids)):
             return
         sizes = pc.binary_length(ids).to_numpy().astype(np.int64) + pc.binary_length(values).to_numpy()
-        rows = zip(repeat(int(Kind.STATE)), to_list(ids), to_list(values))
         if sizes.max() > self._output.state_record_bytes:
-            for _, id_, value in rows:
+            for id_, value in zip(to_list(ids), to_list(values), strict=True):
                 self._put_value(id_, value)
             return
         filled, start = np.append(0, sizes.cumsum()), 0
         while start < len(ids):
             full = int(filled.searchsorted(filled[start] + TRANSACTION_BYTES - self._bytes))
             stop = min(max(full, start + 1), len(ids))
-            self._extend(islice(rows, stop - start), int(filled[stop] - filled[start]))
+            self._move_rows_to_batch()
+            self._batches.append(rows.record_batch(Kind.STATE, ids[start:stop], values[start:stop]))
+            self._count(int(filled[stop] - filled[start]))
             start = stop
 
     def delete(self, ids: Iterable[bytes]) -> None:
@@ -82,9 +84,12 @@ class Changelog:
 
     def commit(self) -> None:
         """Commit the buffered records."""
-        if self._rows:
+        if self._batches:
+            self._move_rows_to_batch()
+            self._letters += self._output.commit_rows(pa.Table.from_batches(self._batches))
+        elif self._rows:
             self._letters += self._output.commit_rows(self._rows)
-            self._rows, self._bytes = [], 0
+        self._batches, self._rows, self._bytes = [], [], 0
 
     def flush(self) -> Counter[tuple[str, str]]:
         """Commit the buffered records. Return the dead letters since the last flush, counted by topic and reason."""
@@ -103,10 +108,15 @@ class Changelog:
             self._append(Kind.STATE, id_, value)
 
     def _append(self, kind: int, key: bytes, value: bytes) -> None:
-        self._extend([(kind, key, value)], len(key) + len(value))
+        self._rows.append((kind, key, value))
+        self._count(len(key) + len(value))
 
-    def _extend(self, rows: Iterable[Row], size: int) -> None:
-        self._rows += rows
+    def _move_rows_to_batch(self) -> None:
+        if self._rows:
+            self._batches.append(pa.record_batch(list(map(list, zip(*self._rows, strict=True))), schema=rows.SCHEMA))
+            self._rows = []
+
+    def _count(self, size: int) -> None:
         self._bytes += size
         if self._bytes >= TRANSACTION_BYTES:
             self.commit()

@@ -79,7 +79,12 @@ def results_of(*tasks):
 
 def resolve_in(store, results):
     written = []
-    output = SimpleNamespace(state_record_bytes=10**6, commit_rows=lambda rows: written.extend(rows) or Counter())
+
+    def commit_rows(part):
+        written.extend(zip(*part.to_pydict().values(), strict=True) if isinstance(part, pa.Table) else part)
+        return Counter()
+
+    output = SimpleNamespace(state_record_bytes=10**6, commit_rows=commit_rows)
     changelog = Changelog(output, enabled=True)
     with store.transaction():
         resolution = Resolver(store, changelog).resolve(results)
