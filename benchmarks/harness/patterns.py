@@ -57,7 +57,9 @@ class OutputCheck:
             bench.job.await_lag(0)
             time.sleep(_WRITE_MARKERS_SECONDS)
         expected = Counter(record for event in events for record in self._notifications(event))
-        records = Counter((one.key() or b"", msgspec.json.encode(msgspec.json.decode(one.value() or b""))) for one in found)
+        records = Counter(
+            (one.key() or b"", msgspec.json.encode(msgspec.json.decode(one.value() or b""))) for one in found
+        )
         if records != expected:
             missing, wrong = expected - records, records - expected
             example = next(iter(missing or wrong))

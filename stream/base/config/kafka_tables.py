@@ -44,7 +44,7 @@ class Kafka(msgspec.Struct, frozen=True, kw_only=True):
     bulk_produce: Annotated[
         bool,
         Meta(
-            description="Whether the job passes many notifications to librdkafka in one call, which relies on "
+            description="Whether the job passes many records to librdkafka in one call, which relies on "
             "internals of confluent-kafka. It does so only with versions for which that has been checked."
         ),
     ] = True
