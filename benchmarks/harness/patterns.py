@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import time
 from collections import Counter
@@ -26,6 +27,8 @@ MATCHING_SHARES = {"many": 1.0, "few": 0.01}
 """By workload, the share of the patterns whose day of the week exists."""
 
 _WRITE_MARKERS_SECONDS = 1.0
+_MAX_COMMITS_PER_SECOND = 10 * (os.cpu_count() or 1)
+"""Each thread of the peer commits every 100 ms. The job commits less often."""
 
 
 def patterns(name: str, count: int) -> Workload:
@@ -66,15 +69,13 @@ class OutputCheck:
             raise TocsinError(f"{missing.total():,} notifications are missing and {wrong.total():,} wrong: {example}")
 
     def compare_count(self, bench: RunningJob) -> None:
-        """Fail unless the whole run has written about as many records as expected. Markers take offsets too."""
-        topics = bench.job.settings.topics
-        events, written = (
-            distance({}, _ends(bench, topic)) for topic in (topics.event_topics[0], topics.notifications)
-        )
-        counts = list(map(len, self._matches.values()))
+        """Fail unless the notifications topic has an offset for each expected record, and few others for markers."""
+        topics, counts = bench.job.settings.topics, list(map(len, self._matches.values()))
+        events = distance({}, _ends(bench, topics.event_topics[0]))
         expected = events // len(counts) * sum(counts) + sum(counts[: events % len(counts)])
-        if written < expected:
-            raise TocsinError(f"{expected:,} notifications were expected, and the topic has only {written:,} offsets")
+        markers = topics.partitions * _MAX_COMMITS_PER_SECOND * (time.time() - bench.job.started_at)
+        if not expected <= (written := distance({}, _ends(bench, topics.notifications))) <= expected + markers:
+            raise TocsinError(f"{expected:,} notifications were expected, but the topic has {written:,} offsets")
 
     def _notifications(self, event: Message) -> Iterator[tuple[bytes, bytes]]:
         time = datetime.fromtimestamp(event.timestamp()[1] / 1000, UTC).isoformat(timespec="milliseconds")

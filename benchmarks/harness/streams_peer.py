@@ -18,6 +18,9 @@ from tocsin.stream.base.jvm import jars
 
 MAIN_CLASS = "StreamsPeer"
 
+JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xmx1g")
+"""The heap is that of the job's JVM."""
+
 KAFKA_STREAMS = jars.Jar(
     "org.apache.kafka", "kafka-streams", "4.1.1", "e554318dbc2b07461f714be32bb324744ba993eb7a49f938792beff577d7044b"
 )
@@ -46,7 +49,7 @@ def peer_command(subscriptions: Mapping[str, bytes], settings: Settings, folder:
     }
     topics = settings.topics.event_topics[0], settings.topics.notifications
     pairs = (f"{name}={value}" for name, value in properties.items())
-    return [java, "-XX:+UseParallelGC", "-cp", class_path, MAIN_CLASS, str(rules), *topics, *pairs]
+    return [java, *JVM_OPTIONS, "-cp", class_path, MAIN_CLASS, str(rules), *topics, *pairs]
 
 
 def _count_conditions(pattern: Mapping[str, Any]) -> int:

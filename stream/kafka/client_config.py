@@ -129,8 +129,6 @@ def spark_options(settings: Settings) -> dict[str, str]:
         # After each poll the source requests the end offset on the connection that the next fetch occupies, so it would
         # wait out that fetch, 500 ms by default. A micro-batch's records already exist, so fetches need not wait.
         "fetch.max.wait.ms": "1",
-        # Each poll costs two such requests. The bytes of a fetch still bound its memory.
-        "max.poll.records": "2000",
         # The default, 30 s, would stall the queries that long for each request to a silent broker.
         "request.timeout.ms": str(round(1000 * REQUEST_SECONDS)),
         # Spark's admin client notices a silent broker only when the whole call times out, by default after 60 s.

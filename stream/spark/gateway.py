@@ -39,16 +39,19 @@ class SigtermIgnoringPopen(subprocess.Popen[bytes]):
         super().__init__(command, preexec_fn=ignore, **options)
 
 
-def launch(conf: SparkConf, output: IO[bytes]) -> JavaGateway:
-    """Launch the JVM as PySpark does, but ignoring SIGTERM as well as SIGINT. Its output goes to ``output``."""
-    return launch_gateway(conf, output, SigtermIgnoringPopen)
+def launch(
+    conf: SparkConf, output: IO[bytes], on_start: Callable[[subprocess.Popen[bytes]], None] = lambda _: None
+) -> JavaGateway:
+    """Launch the JVM as PySpark does, but ignoring SIGTERM as well as SIGINT. Its output goes to ``output``.
 
+    ``on_start`` receives its process, long before it answers.
+    """
 
-def kill_jvm(gateway: JavaGateway) -> None:
-    """End a JVM from `launch` that has no Spark context, and so nothing to clean up."""
-    gateway.close()
-    gateway.proc.kill()
-    gateway.proc.communicate()
+    def start(command: list[str], **options: Any) -> subprocess.Popen[bytes]:
+        on_start(process := SigtermIgnoringPopen(command, **options))
+        return process
+
+    return launch_gateway(conf, output, start)
 
 
 def jvm_exit_code(gateway: JavaGateway, seconds: float = 0.0) -> int | None:

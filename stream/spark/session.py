@@ -5,8 +5,9 @@ from __future__ import annotations
 import logging
 import os
 import re
+import subprocess
 from collections.abc import Collection, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -27,7 +28,7 @@ from tocsin.stream.base.jvm.token_handler import token_handler_jars
 from tocsin.stream.spark import daemon, shims
 from tocsin.stream.spark.cluster import cluster_settings, send_kernels
 from tocsin.stream.spark.environment import is_local, is_submitted, spark_environment
-from tocsin.stream.spark.gateway import kill_jvm, launch
+from tocsin.stream.spark.gateway import launch
 from tocsin.stream.spark.running_session import apply_settings
 from tocsin.stream.spark.scratch import create_scratch, socket_folder
 from tocsin.stream.spark.submitted import MASTER, NAME, submitted_settings
@@ -52,7 +53,7 @@ LOG = logging.getLogger("tocsin.spark")
 
 
 class JvmLaunch:
-    """Launches Spark's JVM in the background. Until `spark_session` uses it, it connects to nothing and runs nothing.
+    """Launches Spark's JVM in the background. Until `spark_session` uses it, it has no Spark context.
 
     Raises
     ------
@@ -64,8 +65,9 @@ class JvmLaunch:
         self.log = log_to_file(settings)
         self.conf = _configure(settings, self.log)  # in this thread, because it changes the environment
         self._is_used = False
+        self._processes: list[subprocess.Popen[bytes]] = []
         thread = ThreadPoolExecutor(1, "jvm-launch")
-        self._gateway = thread.submit(lambda: shims.running_gateway() or _launch(self.conf, output_file(self.log)))
+        self._gateway = thread.submit(lambda: shims.running_gateway() or self._launch())
         thread.shutdown(wait=False)
 
     def take_gateway(self) -> JavaGateway:
@@ -74,9 +76,19 @@ class JvmLaunch:
         return self._gateway.result()
 
     def close(self) -> None:
-        """End a JVM that was launched in vain."""
-        if not self._is_used and self._gateway.exception() is None:
-            kill_jvm(self._gateway.result())
+        """Kill a JVM that was launched in vain. It has nothing to clean up, and an error must not wait for it."""
+        if self._is_used:
+            return
+        while not self._processes and not self._gateway.done():
+            wait([self._gateway], 0.01)
+        for process in self._processes:
+            process.kill()
+            process.communicate()
+
+    def _launch(self) -> JavaGateway:
+        """Launch the JVM, redirecting its stdout and stderr, which bypass Log4j, to a file."""
+        with output_file(self.log).open("ab") as output:
+            return launch(self.conf, output, self._processes.append)
 
 
 @contextmanager
@@ -314,12 +326,6 @@ def _conf(values: dict[str, str]) -> SparkConf:
     conf = SparkConf(loadDefaults=False)
     conf.setAll(list(values.items()))
     return conf
-
-
-def _launch(conf: SparkConf, output_path: Path) -> JavaGateway:
-    """Launch Spark's JVM, redirecting its stdout and stderr, which bypass Log4j, to a file."""
-    with output_path.open("ab") as output:
-        return launch(conf, output)
 
 
 def _end_of(file: Path) -> str:

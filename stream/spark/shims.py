@@ -181,7 +181,7 @@ def scala_context(spark: SparkSession) -> Any:
     return spark.sparkContext._jsc.sc()
 
 
-def launch_gateway(conf: SparkConf, output: IO[bytes], popen: type) -> JavaGateway:
+def launch_gateway(conf: SparkConf, output: IO[bytes], popen: Callable[..., object]) -> JavaGateway:
     """Launch the JVM as PySpark does, with another ``Popen``. PySpark would overwrite a caller's ``preexec_fn``."""
     from pyspark import java_gateway
 
