@@ -77,6 +77,8 @@ class ChangeList(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fi
         Whether the run has now listed all subscriptions. Those that it has not listed are removed.
     judges_waiting
         Whether the old versions first judge their waiting events. Up to release 0.4.0, they did not.
+    keeps_recipients
+        Whether the alerts of earlier matches keep their topic and labels. Up to release 0.5.0, they did not.
     """
 
     number: int
@@ -85,6 +87,7 @@ class ChangeList(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fi
     now: int | None = None
     completes: bool = False
     judges_waiting: bool = False
+    keeps_recipients: bool = False
 
 
 class Matches(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
