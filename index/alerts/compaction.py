@@ -55,6 +55,8 @@ def compact(tables: Tables) -> Tables:
     counters[at.FULL_BYTES] = min(counters[at.LIMIT_BYTES], max(MIN_FULL_BYTES, 2 * used_bytes(counters)))
     counters[at.NEXT_COMPACTION] = counters[at.CLOCK] + max(MIN_PAUSE, PAUSE_PER_ENTRY * len(kept))
     fresh = allocate(rules, counters)
+    if len(tables.places):
+        fresh = with_places(fresh, tables.places[kept])
     np.take(entries, kept, axis=0, out=fresh.entries[: len(kept)], mode="clip")  # the default mode uses a buffer
     fresh.entries[: len(kept), at.BLOB] = np.where(words > 0, np.cumsum(words) - words, at.NONE)
     np.take(tables.arena, slice_indices(blobs, words), out=fresh.arena[: counters[at.WORDS]], mode="clip")
@@ -88,6 +90,13 @@ def choose_survivors(slots: Int64s, touched: Int64s, sizes: Int64s, budget: int)
     return np.sort(order[: np.searchsorted(np.cumsum(sizes[order]), budget, side="right")])
 
 
+def with_places(tables: Tables, places: Int64s) -> Tables:
+    """Return the state with an array ``places`` that starts with these, and continues with zeros."""
+    padded = np.zeros(len(tables.entries), np.int64)
+    padded[: len(places)] = places
+    return tables._replace(places=padded)
+
+
 def used_bytes(counters: Int64s) -> int:
     """Return the size that counts towards the limit."""
     return int(at.ENTRY_BYTES * counters[at.ENTRIES] + 8 * counters[at.WORDS])
@@ -108,5 +117,6 @@ def allocate(rules: Int64s, counters: Int64s) -> Tables:
         np.full(buckets, at.NONE, np.int32),
         np.full(buckets, at.NONE, np.int32),
         np.empty((capacity, 2), np.int64),
+        np.zeros(0, np.int64),
         np.empty((_OUTPUT_ROWS, at.OUTPUT_COLUMNS), np.int64),
     )

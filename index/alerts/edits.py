@@ -27,7 +27,7 @@ def affects_entries(old: Definition, new: Definition) -> bool:
 def revise_entries(tables: Tables, edits: Mapping[int, tuple[Definition, Definition]]) -> None:
     """Apply the edits of some slots, given as the old and the new subscription. The rules are the new ones already."""
     entries, clock = tables.entries, tables.counters[at.CLOCK]
-    for slot, rows in _rows_by_slot(tables, list(edits)).items():
+    for slot, rows in rows_by_slot(tables, list(edits)).items():
         (old, new), flags = edits[slot], entries[rows, at.FLAGS]
         if new.paused:
             flags &= ~_RUN
@@ -68,7 +68,8 @@ def _rows_of(tables: Tables, slots: Int64s) -> Int64s:
     return np.flatnonzero(is_chosen[tables.entries[: tables.counters[at.ENTRIES], at.SLOT]])
 
 
-def _rows_by_slot(tables: Tables, slots: list[int]) -> dict[int, Int64s]:
+def rows_by_slot(tables: Tables, slots: list[int]) -> dict[int, Int64s]:
+    """Return the entries of each of these slots that has any."""
     rows = _rows_of(tables, np.array(slots, np.int64))
     rows = rows[np.argsort(tables.entries[rows, at.SLOT], kind="stable")]
     found, starts = np.unique(tables.entries[rows, at.SLOT], return_index=True)

@@ -17,6 +17,7 @@ from tocsin.index.alerts.definitions import Definition, compile_policy
 from tocsin.index.alerts.keys import scatter_rows
 from tocsin.index.alerts.last_match import NO_PARTITION, decode_last_matches, stored_key
 from tocsin.index.alerts.layout import Int64s, Tables
+from tocsin.index.alerts.recipients import Recipients, is_foreign
 from tocsin.index.alerts.runs import factorize
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.schemas.records import AlertStatus
@@ -24,10 +25,11 @@ from tocsin.schemas.records import AlertStatus
 STATUSES: tuple[AlertStatus, ...] = ("firing", "silent", "resolved")
 """By their numbers in `tocsin.index.alerts.layout`."""
 
-FIELDS = 10
-CAUSE, SUBSCRIPTION, STATUS, SCORE, INCIDENT, EVENT, KEY, REFERENCE, IS_UNMATCHED, TOTAL = range(FIELDS)
+FIELDS = 11
+CAUSE, SUBSCRIPTION, STATUS, SCORE, INCIDENT, EVENT, KEY, REFERENCE, IS_UNMATCHED, TOTAL, IS_FOREIGN = range(FIELDS)
 """The columns of `Firings`. ``CAUSE`` is the event's position among the processed ones, or -1 for the clock.
-``INCIDENT`` is 0 if there is none. ``IS_UNMATCHED`` is set if the cited event matches neither filter."""
+``INCIDENT`` is 0 if there is none. ``IS_UNMATCHED`` is set if the cited event matches neither filter, and
+``IS_FOREIGN`` if it matches only the ``until`` of a version with another topic or other labels."""
 
 _REFERENCE_HEAD = 16
 """The word and the double before the JSON of a reference."""
@@ -44,7 +46,8 @@ class Firings(NamedTuple):
     columns
         int64 [FIELDS, alerts]. ``REFERENCE`` and ``TOTAL`` are negative if there is none.
     subscriptions, events, keys, references, totals
-        What the columns refer to. For ``silent``, the event is the last match, without its body and headers.
+        What the columns refer to. For ``silent``, the event is the last match, without its body and headers. A
+        subscription can be there in several versions; see `tocsin.index.alerts.recipients`.
     """
 
     columns: Int64s
@@ -77,7 +80,8 @@ class OpenIncident(NamedTuple):
 class Output:
     """Collects the output of kernel calls for whole events. It copies the texts, because a compaction moves them."""
 
-    def __init__(self) -> None:
+    def __init__(self, recipients: Recipients) -> None:
+        self._recipients = recipients
         self._rows: list[Int64s] = []
         self._texts: list[bytes] = []
 
@@ -121,10 +125,30 @@ class Output:
             numbers = np.arange(len(silent))
             columns[KEY, silent], columns[EVENT, silent] = len(keys) + numbers, events.size + numbers
             keys, events = ByteRows.concatenate([keys, last_keys]), AlertEvents.concatenate([events, last_events])
+        ranks = columns[CAUSE] * len(subscriptions) + columns[SUBSCRIPTION]
+        if self._recipients:
+            self._choose_versions(out, columns, subscriptions, events)
         if batch is not None:
-            order = np.argsort(columns[CAUSE] * len(subscriptions) + columns[SUBSCRIPTION], kind="stable")
-            columns = columns.take(order, axis=1)
+            columns = columns.take(np.argsort(ranks, kind="stable"), axis=1)
         yield Firings(columns, subscriptions, events, keys, references, totals)
+
+    def _choose_versions(
+        self, out: Int64s, columns: Int64s, subscriptions: list[Definition], events: AlertEvents
+    ) -> None:
+        """Give each alert the version of its key's last match, and append the earlier ones to ``subscriptions``."""
+        rows = np.flatnonzero(np.isin(out[at.OUT_SLOT], list(self._recipients)))
+        matched = out[at.OUT_PLACE, rows]
+        cited = np.where(out[at.OUT_STATUS, rows] == at.ENDED, events.columns[col.LOGGED, columns[EVENT, rows]], matched)
+        cases = np.array([out[at.OUT_SLOT, rows], columns[SUBSCRIPTION, rows], matched, cited])
+        distinct, codes = np.unique(cases, axis=1, return_inverse=True)
+        numbers: dict[Definition, int] = {}
+        chosen = np.zeros((2, distinct.shape[1]), np.int64)
+        for case, (slot, current, *places) in enumerate(distinct.T.tolist()):
+            notified, ending = (self._recipients.find(slot, place, subscriptions[current]) for place in places)
+            number = numbers.setdefault(notified, len(subscriptions) + len(numbers))
+            chosen[:, case] = number, is_foreign(ending, notified)
+        columns[SUBSCRIPTION, rows], columns[IS_FOREIGN, rows] = chosen[:, codes.ravel()]
+        subscriptions.extend(numbers)
 
     def _last_matches(self, out: Int64s) -> tuple[ByteRows, AlertEvents]:
         """Return what some silences cite. For an expected key that is the start of the wait, at a unique position."""
@@ -143,17 +167,20 @@ def _are_unmatched(roles: Int64s, subscriptions: Sequence[Definition], numbers: 
 
 
 def list_incidents(
-    tables: Tables, definitions: Sequence[Definition | None], is_chosen: npt.NDArray[np.bool_]
+    tables: Tables, definitions: Sequence[Definition | None], recipients: Recipients, is_chosen: npt.NDArray[np.bool_]
 ) -> Iterator[OpenIncident]:
     """Yield the open runs and silences of the chosen slots. A subscription that is paused or has ended has none."""
     rules, entries = tables.rules[: len(is_chosen)], tables.entries[: tables.counters[at.ENTRIES]]
     is_active = is_chosen & (rules[:, at.IS_PAUSED] == 0) & (rules[:, at.NOT_AFTER] >= tables.counters[at.CLOCK])
     is_open = entries[:, at.FLAGS] & (at.OPEN | at.IS_SILENT) != 0
-    entries = entries[is_open & is_active[entries[:, at.SLOT]] & are_needed(tables)]
+    rows = np.flatnonzero(is_open & is_active[entries[:, at.SLOT]] & are_needed(tables))
+    entries, places = entries[rows], np.full(len(rows), at.NOWHERE)
+    if recipients:
+        places = np.where(entries[:, at.NEWEST] == at.NEVER, places, tables.places[rows])
     columns = entries[:, [at.SLOT, at.FLAGS, at.STARTED, at.DEADLINE, at.INCIDENT]].tolist()
     texts = read_texts(tables, entries[:, at.BLOB])
-    for (slot, flags, started, deadline, incident), text in zip(columns, texts, strict=True):
-        subscription = cast(Definition, definitions[slot])
+    for (slot, flags, started, deadline, incident), text, place in zip(columns, texts, places.tolist(), strict=True):
+        subscription = recipients.find(slot, place, cast(Definition, definitions[slot]))
         if flags & at.IS_SILENT:
             yield OpenIncident(subscription, text and stored_key(text), "silent", deadline, incident)
         else:

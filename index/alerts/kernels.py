@@ -25,6 +25,7 @@ from tocsin.index.alerts.storage import (
     has_expired,
     is_blob_empty,
     link_run,
+    note_match,
     push_timer,
     replace_first_timer,
     store_text,
@@ -145,6 +146,8 @@ def _match(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
             return
     elif (kind == at.ADDS_AMOUNTS or rules[slot, at.KEEPS_WINDOW]) and _precedes_window(time, entry, tables):
         return
+    if kind != at.AWAITS_SILENCE:
+        note_match(groups.events[col.LOGGED, event], entry, tables.places)
     if kind == at.AWAITS_SILENCE:
         _break_silence(groups, group, entry, score, tables)
     elif _is_due(groups, group, entry, time, tables) and (
@@ -351,6 +354,7 @@ def _break_silence(groups, group, entry, score, tables):  # type: ignore[no-unty
     if is_overdue:
         entries[entry, at.DEADLINE] = deadline_of(entry, tables)
         _report_silence(group, entry, tables)
+    note_match(groups.events[col.LOGGED, groups.owner[group]], entry, tables.places)
     if entries[entry, at.FLAGS] & at.AWAITS_RESOLVED:
         emit(group, entry, at.ENDED, score, NONE, tables)
     store_text(groups.data, groups.data_offsets, group, is_overdue, entry, tables)

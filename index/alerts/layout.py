@@ -8,9 +8,11 @@
     buckets    int32 [2**k]                     the first entry of a chain through NEXT, by subscription and key
     runs       int32 [2**k]                     the first entry of a chain through NEXT_RUN, by key alone
     timers     int64 [capacity, 2]              a binary heap of (deadline, entry)
+    places     int64 [capacity], or empty       the place in the log of each entry's last match
 
 A chain of ``runs`` has every open run, and closed ones until a search passes them. The heap has one item for each
-`ARMED` entry whose subscription is not paused.
+`ARMED` entry whose subscription is not paused. ``places`` is kept, and stored, only while a subscription has
+`tocsin.index.alerts.recipients`. It starts as zeros, because all matches until then precede the edit.
 
 An entry holds its key as a 128-bit BLAKE2b digest. The blob of a ``count`` policy is its window, as (value digest,
 time) pairs in order of time. That of a ``sum`` policy is described in `tocsin.index.alerts.sums`. Other blobs are a
@@ -33,11 +35,12 @@ Int64s = npt.NDArray[np.int64]
 FORMAT = 2
 """The version of this layout. Release 0.2.0 wrote format 1, which `tocsin.index.alerts.upgrade` converts."""
 
-FIRST_RULES, CURRENT_RULES = 1, 4
+FIRST_RULES, CURRENT_RULES = 1, 5
 """The versions of the rules. The first, of release 0.2.0, is needed to replay its log with the same results.
 
 Version 2, of release 0.3.0, differs from 3 only in the order in which the job merges partitions. Version 3, of release
-0.4.0, differs from 4 only in that an edit discards the matches that wait for the merge.
+0.4.0, differs from 4 only in that an edit discards the matches that wait for the merge. Version 4, of release
+0.5.0, differs from 5 only in that every alert has the latest topic and labels.
 """
 
 NONE = -1
@@ -104,9 +107,9 @@ late."""
 ALL_IGNORED, IGNORED_SLOT = range(STORED_COUNTERS, COUNTERS)
 """The ignored matches, and the slot of the last one. Snapshots omit these: only differences are read."""
 
-OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_WAIT_START, OUT_TOTAL = range(8)
-"""``OUT_BLOB`` is the last match of a silence, or a reference. Only a silence has the start of a wait. ``OUT_TOTAL`` is
-the first word of a sum's total, or `NONE`."""
+OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_WAIT_START, OUT_PLACE, OUT_TOTAL = range(9)
+"""``OUT_BLOB`` is the last match of a silence, or a reference. Only a silence has the start of a wait. ``OUT_PLACE`` is
+the entry's value in ``places``, or `NOWHERE`. ``OUT_TOTAL`` is the first word of a sum's total, or `NONE`."""
 
 OUTPUT_COLUMNS = OUT_TOTAL + AMOUNT_WORDS
 
@@ -128,4 +131,5 @@ class Tables(NamedTuple):
     buckets: npt.NDArray[np.int32]
     runs: npt.NDArray[np.int32]
     timers: Int64s
+    places: Int64s
     output: Int64s

@@ -15,13 +15,14 @@ from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.builder import Group, batch_of
-from tocsin.index.alerts.compaction import ROOMY_SHARE, SPARE_WORDS, allocate, compact, used_bytes
+from tocsin.index.alerts.compaction import ROOMY_SHARE, SPARE_WORDS, allocate, compact, used_bytes, with_places
 from tocsin.index.alerts.definitions import DEFINED_COLUMNS, Definition, compile_policy, defined_row, keeps_state
 from tocsin.index.alerts.edits import affects_entries, expected_keys, postpone_deadlines, revise_entries
 from tocsin.index.alerts.firings import Firings, OpenIncident, Output, list_incidents
 from tocsin.index.alerts.kernels import apply_steps, fire_timers
 from tocsin.index.alerts.keys import bounded_keys
 from tocsin.index.alerts.last_match import NO_PARTITION, encode_last_match, events_of
+from tocsin.index.alerts.recipients import Recipients, Version, changes_recipient
 from tocsin.index.alerts.steps import Groups, unpack_steps
 from tocsin.index.alerts.storage import link_entries
 from tocsin.index.alerts.upgrade import upgrade_arrays
@@ -33,8 +34,10 @@ from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
 
 _STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED, at.LATE, at.UNRELATED, at.IGNORED]
 _ARRAYS = {"counters", "rules", "entries", "arena", "definitions"}
+_RECIPIENT_ARRAYS = {"recipients", "places"}
 _NO_ORIGIN = "", NO_PARTITION, -1, None
 _definitions_decoder = msgspec.msgpack.Decoder(tuple[list[Definition | None], list[int], list[int]])
+_recipients_decoder = msgspec.msgpack.Decoder(dict[int, list[Version]])
 
 
 class Totals(NamedTuple):
@@ -56,9 +59,17 @@ class AlertState:
 
     The results depend only on the sequence of calls. They do not depend on how events are divided among calls of
     `process`, nor on a round trip through `to_arrays`. Each subscription has a *slot*, which is its row in the rules.
+
+    Attributes
+    ----------
+    waiting_from
+        The earliest place in the log of the events that have yet to be passed to `process`, if any precede an edit.
     """
 
     def __init__(self, memory_bytes: int = DEFAULT_MEMORY_BYTES, grace: int = DEFAULT_GRACE) -> None:
+        self.waiting_from = at.NOWHERE
+        self._recipients = Recipients()
+        self._edits_until_review = 0
         self._slots: dict[bytes, int] = {}
         self._definitions: list[Definition | None] = []
         self._free: list[int] = []
@@ -80,6 +91,16 @@ class AlertState:
     def get(self, id_: bytes) -> Definition | None:
         """Return the subscription with this id, or None."""
         return self._definitions[self._slots[id_]] if id_ in self._slots else None
+
+    def versions(self, id_: bytes) -> list[Definition]:
+        """Return the subscription with this id, and its earlier versions that an alert may still have."""
+        earlier = self._recipients.get(self._slots.get(id_, at.NONE), [])
+        return [one for one in (self.get(id_), *(version.definition for version in earlier)) if one is not None]
+
+    @property
+    def events(self) -> int:
+        """The number of events so far. It can serve as the place in the log, if there is no log."""
+        return int(self._tables.counters[at.EVENTS])
 
     @property
     def size(self) -> int:
@@ -134,13 +155,16 @@ class AlertState:
         """Yield the open runs and silences of some subscriptions, in any order."""
         is_chosen = np.zeros(len(self._definitions), np.bool_)
         is_chosen[[self._slots[id_] for id_ in ids if id_ in self._slots]] = True
-        return list_incidents(self._tables, self._definitions, is_chosen)
+        return list_incidents(self._tables, self._definitions, self._recipients, is_chosen)
 
-    def update(self, changed: Sequence[Definition], removed: Iterable[bytes] = (), since: int = 0) -> None:
+    def update(
+        self, changed: Sequence[Definition], removed: Iterable[bytes] = (), since: int = 0, keeps_recipients: bool = True
+    ) -> None:
         """Remove some subscriptions, and add or replace others, which have distinct ids.
 
         One keeps its state unless its scope or its policy's identity changes. One that is new or resumed ignores the
-        events that were logged before ``since``. Its deadlines start with the next call of `start_deadlines`.
+        events that were logged before ``since``. Its deadlines start with the next call of `start_deadlines`. Without
+        ``keeps_recipients``, the alerts of earlier matches get the new topic and labels, as up to release 0.5.0.
         """
         for id_ in removed:
             self._remove(id_)
@@ -151,6 +175,8 @@ class AlertState:
                 old = None
             if new != old:
                 versions[self._add_slot(new.id) if old is None else self._slots[new.id]] = old, new
+        if keeps_recipients:
+            self._keep_recipients(versions, since)
         if versions:
             self._define(versions, since)
         if len(self._removed) > max(1_000, len(self._slots), self.keys // 8):
@@ -216,7 +242,7 @@ class AlertState:
         members = slots[batch.members[col.ID]], batch.members[col.SCORE]
         largest = int(np.diff(batch.data.offsets).max()) if len(batch.data.data) else 0
         for steps in unpack_steps(groups, batch.words, *members, order):
-            output, step = Output(), 0
+            output, step = Output(self._recipients), 0
             while step < len(steps):
                 if self.size > self._tables.counters[at.FULL_BYTES]:
                     self._compact()
@@ -233,7 +259,7 @@ class AlertState:
         counters[at.NOW] = max(counters[at.NOW], clock)
         is_done = False
         while not is_done:
-            counters[at.OUTPUTS], output = 0, Output()
+            counters[at.OUTPUTS], output = 0, Output(self._recipients)
             is_done = fire_timers(self._tables)
             output.take(self._tables)
             yield from output.firings(self._definitions)
@@ -243,7 +269,7 @@ class AlertState:
     def to_arrays(self) -> dict[str, npt.NDArray[Any]]:
         """Return the whole state as flat arrays, which are valid until the next change."""
         tables = self._tables
-        return {
+        arrays: dict[str, npt.NDArray[Any]] = {
             "format": np.array([at.FORMAT], np.int64),
             "counters": tables.counters[: at.STORED_COUNTERS],
             "rules": tables.rules[: len(self._definitions)].ravel(),
@@ -253,6 +279,10 @@ class AlertState:
                 msgspec.msgpack.encode((self._definitions, self._free, self._removed)), np.uint8
             ),
         }
+        if self._recipients:
+            arrays["recipients"] = np.frombuffer(msgspec.msgpack.encode(dict(self._recipients)), np.uint8)
+            arrays["places"] = tables.places[: self.keys]
+        return arrays
 
     @classmethod
     def from_arrays(cls, arrays: Mapping[str, Any]) -> Self:
@@ -266,7 +296,8 @@ class AlertState:
         is_first_format = "format" not in arrays
         if not is_first_format:
             check_format(arrays["format"])
-        if different := sorted((arrays.keys() - {"format"}) ^ _ARRAYS):
+        expected = _ARRAYS | _RECIPIENT_ARRAYS if "recipients" in arrays else _ARRAYS
+        if different := sorted((arrays.keys() - {"format"}) ^ expected):
             raise _unknown_state(f"differs in the array {different[0]!r:.40} from those that this release writes")
         counters, rules, entries, arena = (
             np.frombuffer(arrays[name], "<i8") for name in ("counters", "rules", "entries", "arena")
@@ -274,6 +305,8 @@ class AlertState:
         state = cls()
         try:
             definitions, state._free, state._removed = _definitions_decoder.decode(arrays["definitions"])
+            if "recipients" in arrays:
+                state._recipients.update(_recipients_decoder.decode(arrays["recipients"]))
         except msgspec.DecodeError as error:
             raise _unknown_state(f"has subscriptions that this release cannot read ({error})") from error
         if is_first_format:
@@ -288,7 +321,29 @@ class AlertState:
         tables.entries[: state.keys] = entries.reshape(-1, at.ENTRY_COLUMNS)
         tables.arena[: len(arena)] = arena
         link_entries(tables)
+        if state._recipients:
+            state._tables = with_places(tables, np.frombuffer(arrays["places"], "<i8"))
         return state
+
+    def _keep_recipients(self, versions: Mapping[int, tuple[Definition | None, Definition]], since: int) -> None:
+        """Remember the old versions that waiting events, runs or silences may need."""
+        for slot, (old, new) in versions.items():
+            if old is not None and changes_recipient(old, new):
+                kind, keys = self._tables.rules[slot, [at.KIND, at.KEYS]]
+                if self.waiting_from < since or (keys and kind in (at.FOLLOWS_RUNS, at.AWAITS_SILENCE)):
+                    self._recipients.add(slot, old, since)
+                    self._edits_until_review -= 1
+        if self._recipients and not len(self._tables.places):
+            self._tables = with_places(self._tables, self._tables.places)
+        if self._edits_until_review < 0:  # a state that neither grows nor has a clock is never compacted
+            self._review_recipients()
+
+    def _review_recipients(self) -> None:
+        if self._recipients:
+            self._recipients.forget_unused(self._tables, self.waiting_from)
+        if not self._recipients:
+            self._tables = self._tables._replace(places=np.zeros(0, np.int64))
+        self._edits_until_review = max(100, sum(map(len, self._recipients.values())))
 
     def _define(self, versions: Mapping[int, tuple[Definition | None, Definition]], since: int) -> None:
         """Store the new version of each slot, given its old one if it keeps the state."""
@@ -323,6 +378,7 @@ class AlertState:
     def _remove(self, id_: bytes) -> None:
         if (slot := self._slots.pop(id_, None)) is not None:
             self._definitions[slot] = None
+            self._recipients.pop(slot, None)
             self._tables.rules[slot, [at.IS_LIVE, at.SINCE]] = 0, at.NOWHERE
             self._removed.append(slot)
 
@@ -342,6 +398,7 @@ class AlertState:
         self._tables.rules[self._removed] = 0
         self._has_unstarted |= bool(self._tables.rules[:, at.IS_STARTING].any())
         self._free, self._removed = self._free + self._removed, []
+        self._review_recipients()
 
     def _reserve(self, blob_words: int) -> None:
         """Leave room for one more blob of this size in a state that is full."""

@@ -10,7 +10,7 @@ from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.layout import NONE
 from tocsin.index.alerts.steps import GROUP, SLOT
-from tocsin.index.alerts.storage import find_entry
+from tocsin.index.alerts.storage import find_entry, note_match
 from tocsin.index.primitives.jit.kernel import kernel
 
 MIN_MEMBERS = 64
@@ -23,7 +23,7 @@ _STEADY = at.OPEN | at.HAS_NOTIFIED
 def continue_runs(groups, steps, start, tables):  # type: ignore[no-untyped-def]
     """Apply a group's matches that only continue a run which has notified. Return the first other step."""
     entries, rules, buckets, counters = tables.entries, tables.rules, tables.buckets, tables.counters
-    group, stop = steps[start, GROUP], start
+    places, group, stop = tables.places, steps[start, GROUP], start
     key, event = groups.columns[col.KEY, group], groups.owner[group]
     low, high, sequence = groups.digests[key, 0], groups.digests[key, 1], groups.sequence[event]
     time, logged, clock = groups.events[col.TIME, event], groups.events[col.LOGGED, event], counters[at.CLOCK]
@@ -42,6 +42,7 @@ def continue_runs(groups, steps, start, tables):  # type: ignore[no-untyped-def]
             break
         entries[entry, at.TOUCHED], entries[entry, at.NEWEST] = sequence, max(entries[entry, at.NEWEST], time)
         entries[entry, at.EXPIRES] = max(entries[entry, at.EXPIRES], processed + rules[slot, at.LIFETIME])
+        note_match(logged, entry, places)
         rules[slot, at.SUPPRESSED] += 1
         stop = step + 1
     counters[at.ALL_SUPPRESSED] += stop - start

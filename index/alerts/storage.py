@@ -129,12 +129,21 @@ def store_text(data, offsets, row, keeps_old, entry, tables):  # type: ignore[no
 
 
 @inlined
+def note_match(place, entry, places):  # type: ignore[no-untyped-def]
+    """Let an entry's next alerts go to the version of its subscription that was in effect at a place in the log."""
+    if len(places):
+        places[entry] = place
+
+
+@inlined
 def emit(group, entry, status, score, blob, tables):  # type: ignore[no-untyped-def]
     """Append an alert to the output."""
     output, row, slot = tables.output, tables.counters[at.OUTPUTS], tables.entries[entry, at.SLOT]
     output[row, at.OUT_GROUP], output[row, at.OUT_SLOT], output[row, at.OUT_STATUS] = group, slot, status
     output[row, at.OUT_SCORE], output[row, at.OUT_BLOB] = score, blob
     output[row, at.OUT_INCIDENT], output[row, at.OUT_TOTAL] = tables.entries[entry, at.INCIDENT], NONE
+    has_match = status != at.SILENT or tables.entries[entry, at.NEWEST] != NEVER
+    output[row, at.OUT_PLACE] = tables.places[entry] if len(tables.places) and has_match else at.NOWHERE
     tables.counters[at.OUTPUTS] += 1
     tables.rules[slot, at.ALERTS] += 1
 

@@ -56,6 +56,8 @@ class MatcherAlerts:
     ----------
     saved
         A saved state to start from. It is copied to memory only if a policy is applied or changed.
+    on_alert
+        Receives each alert with the version of the subscription that it is for, and whether its event is foreign.
     """
 
     def __init__(self, memory_bytes: int, grace: timedelta) -> None:
@@ -68,6 +70,7 @@ class MatcherAlerts:
                 f"alert_grace must be a timedelta from 0 to {MAX_GRACE_SECONDS:,.0f} s; got {grace!r:.60}"
             )
         self.saved: ArrayFile | None = None
+        self.on_alert: Callable[[Alert, Definition, bool], None] | None = None
         self._state = AlertState(memory_bytes, grace // timedelta(microseconds=1))
         self._tracker = ChangeTracker()
         self._followed: Snapshot | None = None
@@ -89,7 +92,7 @@ class MatcherAlerts:
         if snapshot is not self._followed:
             segments = [(live.segment, live.dead) for live in snapshot.segments if live.segment.info.alerts]
             tracker, self._tracker = self._tracker, ChangeTracker()  # after an interrupt, compare everything
-            self.state.update(*tracker.compare(segments, self.state))
+            self.state.update(*tracker.compare(segments, self.state), since=self.state.events)
             self._tracker, self._followed = tracker, snapshot
 
     def note_replaced(self, subscriptions: Iterable[Subscription]) -> None:
@@ -108,8 +111,9 @@ class MatcherAlerts:
                 for version in (version for version in versions if id(version) not in ignored):
                     if (definition := _to_definition(version)) is None:
                         state.update((), [id_])
-                    elif state.get(id_) is not None:
-                        state.update([definition])
+                    elif (old := state.get(id_)) is not None:  # `follow` supplies the new texts
+                        definition = msgspec.structs.replace(definition, labels=old.labels, topic=old.topic)
+                        state.update([definition], since=state.events)
             self._versions = {}
 
     def notify(
@@ -139,8 +143,9 @@ class MatcherAlerts:
             self.state.start_deadlines(int(times[0]))
             if (built := builder.finish()) is not None:
                 before = self.state.totals
+                built[0].events.columns[col.LOGGED] = self.state.events
                 for firings in self.state.process(built[0]):
-                    for cause, alert in _to_alerts(firings):
+                    for cause, alert in self._to_alerts(firings):
                         results[causes[cause]].append(alert)
                 self._check_ignored(before)
         return results, errors
@@ -148,12 +153,33 @@ class MatcherAlerts:
     def advance(self, clock: int) -> list[Alert]:
         """Move the clock, and return the silences that are due."""
         self.state.start_deadlines(clock)
-        return [alert for firings in self.state.advance(clock) for _, alert in _to_alerts(firings)]
+        return [alert for firings in self.state.advance(clock) for _, alert in self._to_alerts(firings)]
 
     def take_warnings(self) -> list[Warning]:
         """Return the warnings since the last call. Each kind is given once."""
         warnings, self._warnings = self._warnings, []
         return warnings
+
+    def _to_alerts(self, firings: Firings) -> Iterator[tuple[int, Alert]]:
+        """Yield each alert with its cause."""
+        times = firings.events.columns[col.TIME].tolist()
+        for row in firings.columns.T.tolist():
+            cause, number, status, score, incident, event, key, reference, _, total, is_foreign = row
+            subscription = firings.subscriptions[number]
+            alert = Alert(
+                subscription.id.decode(),
+                score / SCORE_SCALE,
+                _labels(subscription),
+                _decode_json(firings.keys.pick([key])[0]),
+                STATUSES[status],
+                _to_time(times[event]),
+                format_incident(incident) if incident else None,
+                _to_values(firings.references[reference]) if reference >= 0 else None,
+                msgspec.json.decode(firings.totals[total]) if total >= 0 else None,
+            )
+            if self.on_alert is not None:
+                self.on_alert(alert, subscription, bool(is_foreign))
+            yield cause, alert
 
     def _check_ignored(self, before: Totals) -> None:
         if (after := self.state.totals) != before:
@@ -196,12 +222,17 @@ class MatcherAlerts:
 
 def find_incidents(state: AlertState, id_: str | None, labels: Mapping[str, str] | None) -> list[Incident]:
     """Return the open runs and silences of the subscriptions with this id and these labels, by id and beginning."""
+
+    def is_chosen(subscription: Definition) -> bool:
+        return not labels or labels.items() <= _labels(subscription).items()
+
     ids = state.ids() if id_ is None else [id_.encode(errors="surrogatepass")]
     if labels:
-        ids = [own for own in ids if (one := state.get(own)) is not None and labels.items() <= _labels(one).items()]
+        ids = [own for own in ids if any(map(is_chosen, state.versions(own)))]
     incidents = (
         Incident(one.id.decode(), _labels(one), _to_values(key), status, _to_time(since), format_incident(incident))
         for one, key, status, since, incident in state.incidents(ids)
+        if is_chosen(one)
     )
     return sorted(incidents, key=lambda incident: (incident.id, incident.since, incident.incident))
 
@@ -210,25 +241,6 @@ def _has_key_without(matches: PolicyMatches, name: str) -> bool:
     """Return whether a policy keeps a match under a key in which this attribute is absent."""
     codes, absent = matches.groups[KEY, matches.groups[ROLE] == col.MATCHED], b"%b:[]" % msgspec.json.encode(name)
     return any(absent in key for key in matches.keys.pick(codes.tolist()))
-
-
-def _to_alerts(firings: Firings) -> Iterator[tuple[int, Alert]]:
-    """Yield each alert with its cause."""
-    times = firings.events.columns[col.TIME].tolist()
-    for cause, number, status, score, incident, event, key, reference, _, total in firings.columns.T.tolist():
-        subscription = firings.subscriptions[number]
-        alert = Alert(
-            subscription.id.decode(),
-            score / SCORE_SCALE,
-            _labels(subscription),
-            _decode_json(firings.keys.pick([key])[0]),
-            STATUSES[status],
-            _to_time(times[event]),
-            format_incident(incident) if incident else None,
-            _to_values(firings.references[reference]) if reference >= 0 else None,
-            msgspec.json.decode(firings.totals[total]) if total >= 0 else None,
-        )
-        yield cause, alert
 
 
 def _to_definition(s: Subscription) -> Definition | None:

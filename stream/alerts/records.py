@@ -76,7 +76,7 @@ class AlertEncoder:
 
     def _event_columns(self, firings: Firings, record_keys: pa.BinaryArray) -> EventColumns:
         """Return one row for each alert, because each is a record of its own even if the job emits per event."""
-        is_hidden = firings.columns[field.IS_UNMATCHED] * self.hides_unmatched
+        is_hidden = firings.columns[field.IS_UNMATCHED] * self.hides_unmatched | firings.columns[field.IS_FOREIGN]
         distinct, cited = distinct_numbers(2 * firings.columns[field.EVENT] + is_hidden)
         events, is_shown = firings.events, distinct & 1 == 0
         references = self._references(events, distinct >> 1, is_shown).take(cited)

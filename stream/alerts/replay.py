@@ -8,7 +8,8 @@ A *round* is the messages up to the next marker. At the marker:
 3. Advance the clock.
 
 A version of a policy gets no more matches after an edit. If the new version cannot take the waiting ones over, the old
-one judges them first, whatever the watermark. They keep waiting for all other policies.
+one judges them first, whatever the watermark. They keep waiting for all other policies. Matches that it does take over
+keep their topic and labels; see `tocsin.index.alerts.recipients`.
 
 The rounds of release 0.2.0 have no watermark, and run under the rules of that release.
 """
@@ -134,10 +135,11 @@ class LogReplay:
             if changes.completes:
                 removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
         self.state.set_rules(CURRENT_RULES)
+        self.state.waiting_from = self.waiting.first_logged
         if changes.judges_waiting and self.waiting.size:
             versions = dict.fromkeys(removed) | {new.id: new for new in changes.changed}
             yield from self._judge_waiting(offset, versions)
-        self.state.update(changes.changed, removed, since=offset)
+        self.state.update(changes.changed, removed, offset, changes.keeps_recipients)
         if changes.completes and self._skipped_at is not None:
             yield from self._release(-NEVER)  # they precede the gap, and can set deadlines too
             self.state.restart_deadlines(self._skipped_at)
@@ -191,6 +193,7 @@ class LogReplay:
     def _end_round(self, marker: Marker) -> Iterator[Firings]:
         alert_log.check_rules(marker.rules)
         state, self.marker = self.state, marker
+        state.waiting_from = self.waiting.first_logged
         state.set_rules(marker.rules, marker.grace)
         state.set_conditions(marker.now, marker.memory_bytes)
         yield from self._old_round.end(state)
@@ -206,6 +209,7 @@ class LogReplay:
     def _release(self, watermark: int) -> Iterator[Firings]:
         for batch, order in self.waiting.release(watermark):
             yield from self.state.process(batch, order)
+        self.state.waiting_from = self.waiting.first_logged
 
 
 def _describe_disorder(matches: Matches) -> str:

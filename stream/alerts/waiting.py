@@ -26,7 +26,7 @@ import numpy as np
 
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts.batch import AlertBatch
-from tocsin.index.alerts.layout import NEVER
+from tocsin.index.alerts.layout import NEVER, NOWHERE
 from tocsin.index.alerts.ordering import Flags, keep_key_order
 from tocsin.index.primitives.columns.byte_rows import Int64s
 from tocsin.stream.alerts import spool
@@ -97,6 +97,11 @@ class WaitingEvents:
 
     def __contains__(self, stream: Stream) -> bool:
         return bool(self._streams.get(stream))
+
+    @property
+    def first_logged(self) -> int:
+        """The lowest offset in the log of any message, or ``NOWHERE``."""
+        return min((next(iter(own)) for own in self._streams.values() if own), default=NOWHERE)
 
     def add(self, message: Waiting, batch: bytes) -> None:
         """Append an encoded batch to its stream. The ``place`` of ``message`` is filled in."""

@@ -38,7 +38,7 @@ class OracleAlert(NamedTuple):
     """A notification. ``points`` is a fixed-point score, and ``reference`` the values that ``changed`` compared with.
 
     ``cited`` is the ``origin`` of the event that it cites, or None for an expected key without a match. ``total`` is
-    that of a sum's window.
+    that of a sum's window. `AlertOracle.recipient` tells which topic and labels it has.
     """
 
     id: str
@@ -73,6 +73,7 @@ class _Entry:
     pending_silence: OracleAlert | None = None
     is_silent: bool = False
     is_expected: bool = False
+    version: Subscription | None = None
 
 
 @dataclass
@@ -85,6 +86,7 @@ class _Subscriber:
     entries: dict[Key, _Entry] = field(default_factory=dict)
     is_starting: bool = True
     is_resuming: bool = False
+    recipients: dict[tuple[Key, AlertStatus], Subscription] = field(default_factory=dict)
     late: int = 0
     late_before: int = 0
     unrelated: int = 0
@@ -159,6 +161,8 @@ class AlertOracle:
         time = event.time if time is None else time
         assert time is not None
         self.start_deadlines(time)
+        for own in self._subscribers.values():
+            own.recipients.clear()
         return [
             alert for _, own in sorted(self._subscribers.items()) for alert in self._apply(own, event, origin, time)
         ]
@@ -176,6 +180,7 @@ class AlertOracle:
                     if end is None or deadline <= end:
                         due.append((deadline, entry.pending_silence))
                         entry.is_silent = True
+                        own.recipients[key, "silent"] = entry.version or own.subscription
                     entry.pending_silence, entry.deadline = None, deadline
                     entry.expires = max(entry.expires, deadline + RETENTION)
                 if self._find(own, key) is None:
@@ -194,6 +199,10 @@ class AlertOracle:
                 elif entry.is_silent and self._find(own, key) is not None:
                     found.append(OracleIncident(id_, "silent", key, int(entry.deadline)))
         return found
+
+    def recipient(self, alert: OracleAlert) -> Subscription:
+        """Return the version whose topic and labels an alert of the latest call has: that of its key's last match."""
+        return self._subscribers[alert.id].recipients[alert.key, alert.status]
 
     def late_events(self, id_: str) -> int:
         """Return how many events a subscription has ignored because they were late."""
@@ -239,12 +248,15 @@ class AlertOracle:
         if policy.silence:
             yield from self._break_silence(own, entry, alert, time)
         elif _is_due(policy, entry, values, time) and not _cools_down(policy, entry, time):
+            own.recipients[key, "firing"] = subscription
             reference = None if entry.reference is None else value_set(entry.reference)
             yield alert._replace(reference=reference, total=sum(entry.amounts.values()) * UNIT if policy.sum else None)
             entry.notified, entry.run_has_notified = time, True
             if not policy.keep_window:
                 entry.window, entry.amounts = {}, {}
             entry.reference = values if policy.changed else None
+        if not policy.silence:
+            entry.version = subscription
         self._touch(policy, entry, time)
 
     def _end_run(self, own: _Subscriber, key: Key, event: Event, time: int) -> bool:
@@ -256,6 +268,7 @@ class AlertOracle:
         if own.until is None and not compared_attributes(own.subscription.expression) <= event.attributes.keys():
             own.unrelated += 1
         entry.run_start = None
+        own.recipients[key, "resolved"] = entry.version or own.subscription
         self._touch(own.policy, entry, time)
         return entry.run_has_notified and own.policy.resolved
 
@@ -266,7 +279,9 @@ class AlertOracle:
             return
         if entry.pending_silence is not None and time >= own.deadline(entry):
             entry.is_silent = True
+            own.recipients[match.key, "silent"] = entry.version or own.subscription
             yield entry.pending_silence
+        entry.version = own.recipients[match.key, "resolved"] = own.subscription
         if entry.is_silent and own.policy.resolved:
             yield match._replace(status="resolved")
         entry.pending_silence, entry.is_silent = match._replace(status="silent"), False

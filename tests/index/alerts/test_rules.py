@@ -181,7 +181,7 @@ def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
     """Events of mixed kinds and tenants, some of them late, with edits, pauses and saves in between."""
     rng, both, minute, statuses, given = random.Random(seed), Both(engine), 100, Counter(), {}
     policies, incidents = [random_policy(rng) for _ in range(14)], {}
-    for _ in range(60):
+    for turn in range(60):
         for id_ in [f"s{rng.randrange(20)}" for _ in range(rng.choice([0, 1, 1, 6]))]:
             if id_ not in given or rng.random() < 0.3:
                 given[id_] = {"filter": random_filter(rng), "alert": rng.choice([None, *policies])}
@@ -190,7 +190,7 @@ def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
             period = {"not_before": at(minute + 5).isoformat(), "not_after": at(minute + 20).isoformat()}
             policy = given[id_]["alert"] and vary_policy(rng, given[id_]["alert"])
             for edit in rng.sample([{"paused": True}, {"alert": policy}, {}, {}, {}, period], rng.choice([1, 1, 2])):
-                both.put(id_, given[id_] | edit)
+                both.put(id_, given[id_] | edit | {"labels": {"version": str(turn // 2)}})
         if rng.random() < 0.2:
             both.remove(f"s{rng.randrange(20)}")
         delays = [rng.choice([0, 0, 0, 0, 1 / 16, 4, 12]) for _ in range(rng.randrange(40))]
@@ -225,6 +225,7 @@ def test_events_with_very_many_runs_agree_with_the_oracle():
         minutes = [start + step / 2 - rng.choice([0, 0, 0, 3]) for step in range(10)]
         both.notify([{"k": rng.choice("aab"), "x": rng.randrange(70, 110)} for _ in minutes], minutes)
         both.put(f"plain{count - 1}", {"filter": f"x < {count}", "alert": RUN, "paused": start == 10})
+        both.put("plain95", {"filter": "x < 95", "alert": RUN, "labels": {"version": str(start)}})
     assert len(both.firing()) > count
 
 

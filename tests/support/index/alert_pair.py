@@ -38,7 +38,7 @@ class Both:
             wanted = self.oracle.process(decode_event(json.dumps(event).encode(), round(minute * MINUTE)), at(minute))
             alerts = [alert for alert in results if isinstance(alert, Alert)]
             assert list(map(plain, alerts, wanted)) == wanted
-            assert len(alerts) == len(wanted)
+            assert [alert.labels for alert in alerts] == list(map(self.labels_of, wanted))
         return [result for results in found for result in results]
 
     def advance(self, minute):
@@ -46,7 +46,11 @@ class Both:
         wanted = {(alert.id, alert.key): alert for alert in self.oracle.advance(minute * MINUTE)}
         assert {plain(alert, wanted[alert.id, as_oracle_key(alert.key)]) for alert in found} == set(wanted.values())
         assert len(found) == len(wanted)
+        assert all(alert.labels == self.labels_of(wanted[alert.id, as_oracle_key(alert.key)]) for alert in found)
         return found
+
+    def labels_of(self, wanted):
+        return dict(self.oracle.recipient(wanted).labels)
 
     def firing(self):
         found = self.matcher.firing()

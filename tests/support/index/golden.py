@@ -216,6 +216,19 @@ def save_sums(root: Path) -> None:
     matcher.save(root)
 
 
+EDITS_PREFIX = "saved-edits-"
+
+
+def save_edits(root: Path) -> None:
+    """Save a matcher whose run and silence have matched under two versions with different labels."""
+    matcher = Matcher()
+    for tenant in ("acme", "zeta"):
+        for id_ in ("run", "silence"):
+            matcher.add(id_, f"tenant = '{tenant}'", labels={"to": tenant}, alert=SAVED_POLICIES[id_])
+        matcher.notify([{"tenant": tenant, "k": tenant[0]}], [START])
+    matcher.save(root)
+
+
 SIDE_PREFIX = "saved-side-indexes-"
 SIDE_FILTERS = {
     "element": "any a where (x = 1 and any b where (@ > 1))",
@@ -239,7 +252,8 @@ def main() -> int:
         return 1
     shutil.rmtree(root, ignore_errors=True)
     write(root)
-    for prefix, save in ((SAVED_PREFIX, save_alerts), (SUMS_PREFIX, save_sums), (SIDE_PREFIX, save_side_indexes)):
+    prefixes = SAVED_PREFIX, SUMS_PREFIX, EDITS_PREFIX, SIDE_PREFIX
+    for prefix, save in zip(prefixes, (save_alerts, save_sums, save_edits, save_side_indexes), strict=True):
         shutil.rmtree(DATA / f"{prefix}{FORMAT}", ignore_errors=True)
         save(DATA / f"{prefix}{FORMAT}")
     print(f"wrote {root}, {sum(path.stat().st_size for path in root.rglob('*') if path.is_file()):,} bytes")

@@ -1,7 +1,8 @@
 """Golden alert logs: what a release left in Kafka when it was killed, and the alerts that it sent after a restart.
 
 ``python -m tests.support.stream.golden_log`` writes the log of the current version to ``tests/data``. The log has a
-snapshot, a delivered round, and a partly delivered round. Both rounds contain late events.
+snapshot, a delivered round, and a partly delivered round. Both rounds contain late events. The snapshot has a key whose
+last match preceded an edit of the labels.
 """
 
 import sys
@@ -55,6 +56,7 @@ POLICIES = FIRST_POLICIES | {
 }
 
 # Each event is a key, a minute and the value of v.
+BEFORE_EDIT = [("y", 0, 1)]
 IN_SNAPSHOT = [("a", 0, 1), ("b", 1, 1), ("c", 2, 1), ("d", 2, 1), ("a", 3, 2), ("c", 4, 0)]
 DELIVERED = [("b", 10, 1), ("b", 2, 0), ("e", 11, 1), ("c", 1, 2)]
 PARTLY_DELIVERED = [("e", 18, 2), ("e", 5, 0), ("f", 19, 1), ("b", 3, 2), ("g", 19, 1), ("g", 6, 0), ("h", 20, 1)]
@@ -96,9 +98,9 @@ def resume(job, golden):
     return [_describe(alert) for alert in job.alerts()]
 
 
-def _subscribe(job, policies):
+def _subscribe(job, policies, **labels):
     job.subscribe(
-        {id_: {"filter": "v > 0", "labels": {"id": id_}, "alert": policy} for id_, policy in policies.items()}
+        {id_: {"filter": "v > 0", "labels": {"id": id_} | labels, "alert": policy} for id_, policy in policies.items()}
     )
 
 
@@ -132,8 +134,10 @@ def _run_until_killed(job):
         if place == "alerts.committed":
             raise TocsinError("killed")
 
-    _subscribe(job, POLICIES)
+    _subscribe(job, POLICIES, version="first")
     job.start("job.max_matches_at_once=2")
+    _match(job, BEFORE_EDIT)
+    _subscribe(job, POLICIES)
     with mock.patch.multiple(stage, MIN_SNAPSHOT_BYTES=0, MESSAGE_COST=100_000):
         _match(job, IN_SNAPSHOT)
     _match(job, DELIVERED)

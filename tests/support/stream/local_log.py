@@ -28,7 +28,7 @@ from tocsin.stream.kafka.encoding.alert_log import (
 )
 from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.encoding import Encoding
-from tocsin.stream.kafka.formats.rows import Kind
+from tocsin.stream.kafka.formats.rows import Kind, split_topic
 from tocsin.stream.kafka.formats.spool import SpoolPlan
 from tocsin.stream.kafka.formats.transaction_parts import rows_of
 from tocsin.stream.workers.indexer import IndexTask, write_shards
@@ -38,12 +38,15 @@ TOPIC = "events"
 
 
 class LocalLog:
-    """Times are in microseconds. ``alerts`` has the notifications, ``texts`` their JSON, and ``messages`` the log."""
+    """Times are in microseconds. ``alerts`` has the notifications, ``texts`` their JSON, and ``messages`` the log.
+
+    ``topics`` has the topic of each notification whose subscription names one.
+    """
 
     def __init__(self, folder, partitions=2, shards=1, **options):
         self.events, self.committed = [[] for _ in range(partitions)], [0] * partitions
         self.alerts, self.texts, self.messages, self.replay = [], [], [], LogReplay(folder)
-        self.disorder, self.records_at_once = 0, 16
+        self.disorder, self.records_at_once, self.topics = 0, 16, []
         index = str(Path(folder, "index"))
         self.indexing, self.writer = IndexTask(index, "", None, None, shards=shards), IndexWriter(index, shards=shards)
         task = MatchTask(index, 0, TOPIC, Decoding(), 0, "match", False, SpoolPlan(index, 2**40), shards=shards)
@@ -59,7 +62,7 @@ class LocalLog:
         snapshot = index_reader(self.task.index).at(version)
         segments = [(live.segment, live.dead) for live in snapshot.segments if live.segment.info.alerts]
         changes = self.tracker.compare(segments, self.replay.state)
-        self.write(CHANGES_KEY, ChangeList(0, *changes, now, judges_waiting=True))
+        self.write(CHANGES_KEY, ChangeList(0, *changes, now, judges_waiting=True, keeps_recipients=True))
         return records
 
     def publish(self, partition, event, time, key=None, headers=()):
@@ -102,8 +105,11 @@ class LocalLog:
     def write(self, key, struct):
         self.messages.append(message := Message(len(self.messages), key, msgspec.msgpack.encode(struct)))
         for firings in self.replay.apply(message):
-            self.texts += (texts := [value for _, _, value in self.encoder.encode(firings)])
-            self.alerts += map(json.loads, texts)
+            for kind, _, value in self.encoder.encode(firings):
+                topic, _, text = split_topic(value) if kind == Kind.NOTIFICATION_WITH_TOPIC else ("", None, value)
+                self.topics += [topic] * bool(topic)
+                self.texts.append(text)
+                self.alerts.append(json.loads(text))
         if key.startswith(MATCHES_PREFIX):
             self.disorder += self.replay.disorder
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timedelta
 from itertools import count
 from typing import NamedTuple
 
 import msgspec
 
+from tocsin.index.alerts.definitions import Definition
 from tocsin.index.api.conversion import to_microseconds
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.results import Alert, Match
@@ -50,6 +51,9 @@ class Record(NamedTuple):
 class _RecordMatcher(Matcher):
     """A matcher for subscriptions that the client has decoded, so that their warnings are not repeated."""
 
+    def report_alerts(self, receive: Callable[[Alert, Definition, bool], None]) -> None:
+        self._alerts.on_alert = receive
+
     def check(self, subscription: Subscription) -> None:
         self._index.check(subscription)
 
@@ -82,6 +86,8 @@ class MemoryJob:
         self._with_policy: dict[str, Subscription] = {}
         self._last_matches: dict[tuple[str, _Key], tuple[int, EventRef]] = {}  # the events that silences cite
         self._unique_offsets = count()
+        self._recipients: dict[int, tuple[str, bool]] = {}  # by the identity of an alert that is being converted
+        self.matcher.report_alerts(self._note_recipient)
 
     def put(self, subscription: Subscription) -> None:
         """Add or replace a subscription, or raise the `ValidationError` that makes it a dead letter."""
@@ -120,22 +126,23 @@ class MemoryJob:
         )
         event = event_ref(self._topic, 0, offset, record.key, millis)
         body = msgspec.Raw(value) if job.include_event else msgspec.UNSET
-        outputs = []
+        outputs: list[Output] = []
         for rank, result in enumerate(results, 1):
             if not isinstance(result, Match):
                 outputs.append(self._silence(result) if result.status == "silent" else self._alert(result, event, body))
             elif not job.forwards:
                 self._count(result.id, now)
-                outputs.append(Notification(result.id, result.score, rank, event, dict(result.labels), body))
+                notification = Notification(result.id, result.score, rank, event, dict(result.labels), body)
+                outputs.append(self._route(self.subscriptions[result.id].topic, notification))
         has_policy_match = self._note_policy_matches(text, millis, event, now)
         ids = [result.id for result in results if isinstance(result, Match)]
         if job.forwards or not (ids or has_policy_match):
             self._copy(original, ids, now)
-        return self._route(outputs)
+        return outputs
 
     def advance(self, now: datetime) -> list[Output]:
         """Start the deadlines of newly expected keys, and return the silences that are due."""
-        return self._route(map(self._silence, self.matcher.advance(now))) if self._with_policy else []
+        return list(map(self._silence, self.matcher.advance(now))) if self._with_policy else []
 
     def _copy(self, record: Record, ids: Sequence[str], now: datetime) -> None:
         """Forward a record to the topics of its matches, or else to the topic for unmatched events."""
@@ -152,22 +159,25 @@ class MemoryJob:
         if not ids and topics.unmatched is not None:
             self.records.setdefault(topics.unmatched, []).append(record)
 
-    def _route(self, notifications: Iterable[Notification]) -> list[Output]:
-        default = self._settings.topics.alert_notifications or self._settings.topics.notifications
-        return [(self.subscriptions[one.subscription].topic or default, one) for one in notifications]
+    def _route(self, topic: str | None, notification: Notification) -> Output:
+        return topic or self._settings.topics.alert_notifications or self._settings.topics.notifications, notification
 
-    def _alert(self, alert: Alert, event: EventRef, body: msgspec.Raw | msgspec.UnsetType) -> Notification:
+    def _note_recipient(self, alert: Alert, version: Definition, is_foreign: bool) -> None:
+        self._recipients[id(alert)] = version.topic.decode(), is_foreign
+
+    def _alert(self, alert: Alert, event: EventRef, body: msgspec.Raw | msgspec.UnsetType) -> Output:
+        topic, is_foreign = self._recipients.pop(id(alert))
         policy = self.subscriptions[alert.id].alert
         is_unmatched = alert.status == "resolved" and policy is not None and policy.on_change and not policy.until
-        if is_unmatched and self._settings.job.alert_hide_unmatched:
+        if is_foreign or (is_unmatched and self._settings.job.alert_hide_unmatched):
             event, body = EventRef(event.topic, event.partition, event.offset, None, event.time), msgspec.UNSET
         unset = msgspec.UNSET
         details = AlertDetails(
             alert.key, alert.status, alert.incident or unset, alert.reference or unset, alert.total or unset
         )
-        return Notification(alert.id, alert.score, 0, event, alert.labels, body, details)
+        return self._route(topic, Notification(alert.id, alert.score, 0, event, alert.labels, body, details))
 
-    def _silence(self, alert: Alert) -> Notification:
+    def _silence(self, alert: Alert) -> Output:
         millis = to_microseconds(alert.time) // 1000
         matched_at, event = self._last_matches.get((alert.id, _to_key(alert.key, alert.key)), (None, None))
         if event is None or matched_at != millis:  # an expected key that has not matched
