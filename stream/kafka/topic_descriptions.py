@@ -181,7 +181,7 @@ class TopicDescriptions:
         has_other_brokers = len(cluster.result().nodes) > 1
         ids = {topic: str(one.topic_id) for topic, one in found.items() if not isinstance(one, Rejection)}
         new = [topic for topic in ids if topic not in self.known or self.known[topic].topic_id != ids[topic]]
-        limits = self._fetch_limits({*new, *(topic for topic in with_limits if topic in ids)}, timeout)
+        limits = fetch_limits(admin, {*new, *(topic for topic in with_limits if topic in ids)}, timeout)
         for topic, one in found.items():
             if isinstance(one, Rejection):
                 self.known[topic] = Destination(one)
@@ -191,12 +191,14 @@ class TopicDescriptions:
         self._fetched_at |= dict.fromkeys(topics, time.monotonic())
         self._limits_fetched_at |= dict.fromkeys(limits, time.monotonic())
 
-    def _fetch_limits(self, topics: Collection[str], timeout: float) -> dict[str, TopicLimits]:
-        if not topics:
-            return {}
-        resources = [ConfigResource(ResourceType.TOPIC, topic) for topic in topics]
-        answers = self._admin.describe_configs(resources, request_timeout=timeout)
-        return {resource.name: _read_limits(answer) for resource, answer in answers.items()}
+
+def fetch_limits(admin: AdminClient, topics: Collection[str], timeout: float) -> dict[str, TopicLimits]:
+    """Return the configurations of some topics, or raise a transient `KafkaException`."""
+    if not topics:
+        return {}
+    resources = [ConfigResource(ResourceType.TOPIC, topic) for topic in topics]
+    answers = admin.describe_configs(resources, request_timeout=timeout)
+    return {resource.name: _read_limits(answer) for resource, answer in answers.items()}
 
 
 def _read_description(topic: str, answer: Any) -> Any:

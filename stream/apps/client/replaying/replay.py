@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 from confluent_kafka import Message
+from msgspec.structs import replace
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.reader import entry_of, headers_of, read_topic
-from tocsin.stream.apps.client.replaying.redelivery import redeliver
+from tocsin.stream.apps.client.replaying.redelivery import ChunkScope, redeliver
+from tocsin.stream.apps.client.replaying.repetitions import SeenRecords
 from tocsin.stream.apps.client.replaying.truncated_letters import Unrestorable, whole_letter
-from tocsin.stream.apps.client.results import GONE, REPEATED, SUPERSEDED, DeadLetter, Receipt, Replay
+from tocsin.stream.apps.client.results import GONE, REPEATED, SUPERSEDED, DeadLetter, Replay
 from tocsin.stream.apps.client.writing.sender import Sender
 from tocsin.stream.apps.client.writing.transaction import Transactions, Write, keys_of_others
 from tocsin.stream.base.common.offsets import Offsets
@@ -24,7 +26,7 @@ REPLAY_HEADER = "tocsin-replay-of"
 """Holds the first position of a replayed event. Without a dot after "tocsin", it survives another rejection."""
 
 EVENTS_AT_ONCE = 1_000
-"""An interrupted replay may have sent this many events that its result lacks."""
+"""The size of a chunk. A replay that fails or is killed may have sent this many events that its result lacks."""
 
 
 class _Conflict(Exception):
@@ -37,56 +39,73 @@ def replay(connection: Connection, letters: Iterable[DeadLetter]) -> Replay:
     return result
 
 
-def replay_into(result: Replay, connection: Connection, letters: Iterable[DeadLetter]) -> None:
+def replay_into(
+    result: Replay, connection: Connection, letters: Iterable[DeadLetter], scope: ChunkScope = nullcontext
+) -> None:
     """Like `replay`. After an error, ``result`` has the letters that are known to have been sent."""
     topics = connection.settings.topics
     by_topic: dict[str, list[DeadLetter]] = defaultdict(list)
-    seen: set[tuple[str, bytes]] = set()
+    seen = SeenRecords()
     undelivered: list[DeadLetter] = []
     for letter in letters:
         if letter.destination is not None:
             undelivered.append(letter)
             continue
-        identity = letter.topic, _first_position(letter)
+        identity = letter.topic, _first_position(letter), letter.topic == topics.subscriptions or _first_time(letter)
         if letter.topic != topics.subscriptions and letter.topic not in topics.event_topics:
             result.skipped.append((letter, "it is not from one of the job's input topics"))
         elif letter.reason == "subscription.wrong_partition" and connection.settings.subscriptions.partitioner != "any":
             # In the right partition, the copy would supersede every record of the id, however recent.
             result.skipped.append((letter, "it is in the wrong partition; subscribe it again if it is still wanted"))
-        elif identity in seen:
+        elif not seen.add(identity, _without_replay_headers(letter)):
             result.skipped.append((letter, REPEATED))
         else:
-            seen.add(identity)
             by_topic[letter.topic].append(letter)
     if subscriptions := by_topic.pop(topics.subscriptions, None):
         _replay_subscriptions(connection, subscriptions, result)
     for topic, events in by_topic.items():
-        _replay_events(connection, topic, events, result)
+        _replay_events(connection, topic, events, result, scope)
     if undelivered:
-        redeliver(connection, undelivered, result)
+        redeliver(connection, undelivered, result, scope)
 
 
-def _replay_events(connection: Connection, topic: str, letters: Sequence[DeadLetter], result: Replay) -> None:
+def _replay_events(
+    connection: Connection, topic: str, letters: Sequence[DeadLetter], result: Replay, scope: ChunkScope
+) -> None:
     for start in range(0, len(letters), EVENTS_AT_ONCE):
-        sent = []
-        with Sender(connection.settings, topic, connection) as sender:
-            for letter in letters[start : start + EVENTS_AT_ONCE]:
-                try:
-                    whole = whole_letter(connection, letter)
-                    sender.send(whole.key, whole.value, partition=whole.partition, headers=_replay_headers(whole))
-                    sent.append(letter)
-                except (Unrestorable, ValidationError) as error:  # the new headers can make a record too large
-                    result.skipped.append((letter, str(error)))
-        result.sent.extend(sent)
+        with scope():
+            _send_events(connection, topic, letters[start : start + EVENTS_AT_ONCE], result)
+
+
+def _send_events(connection: Connection, topic: str, letters: Sequence[DeadLetter], result: Replay) -> None:
+    sent = []
+    with Sender(connection.settings, topic, connection) as sender:
+        for letter in letters:
+            try:
+                whole = whole_letter(connection, letter)
+                sender.send(whole.key, whole.value, partition=whole.partition, headers=_replay_headers(whole))
+                sent.append(letter)
+            except (Unrestorable, ValidationError) as error:  # the new headers can make a record too large
+                result.skipped.append((letter, str(error)))
+    result.sent.extend(sent)
 
 
 def _replay_headers(letter: DeadLetter) -> list[tuple[str, bytes | None]]:
     headers = [header for header in letter.headers if header[0] != REPLAY_HEADER]
     headers.append((REPLAY_HEADER, _first_position(letter)))
     if ORIGINAL_TIME_HEADER not in dict(headers):
-        millis = letter.timestamp if letter.event_timestamp is None else letter.event_timestamp
-        headers.append((ORIGINAL_TIME_HEADER, b"%d" % millis))
+        headers.append((ORIGINAL_TIME_HEADER, _first_time(letter)))
     return headers
+
+
+def _without_replay_headers(letter: DeadLetter) -> DeadLetter:
+    added = REPLAY_HEADER, ORIGINAL_TIME_HEADER
+    return replace(letter, headers=tuple(header for header in letter.headers if header[0] not in added))
+
+
+def _first_time(letter: DeadLetter) -> bytes:
+    millis = letter.timestamp if letter.event_timestamp is None else letter.event_timestamp
+    return dict(letter.headers).get(ORIGINAL_TIME_HEADER) or b"%d" % millis
 
 
 def _first_position(letter: DeadLetter) -> bytes:
@@ -104,11 +123,11 @@ def _replay_subscriptions(connection: Connection, letters: Sequence[DeadLetter],
     transactions, end = Transactions(connection, "replay"), connection.end(topic)
     latest = _latest_records(connection, {letter.key for letter in letters}, end)
     writes: dict[bytes, Write] = {}
-    origins: dict[Receipt, bytes] = {}
+    origins: dict[int, bytes] = {}  # by the identity of the letter
     for letter in letters:
         if (record := latest.get(letter.key)) is not None and _is_origin(record, letter):
             write = _copy(record, keep_partition=connection.settings.subscriptions.partitioner == "any")
-            writes[write.key], origins[letter.origin] = write, write.key
+            writes[write.key], origins[id(letter)] = write, write.key
     while writes:
         with suppress(_Conflict):
             with transactions.transaction():
@@ -119,7 +138,7 @@ def _replay_subscriptions(connection: Connection, letters: Sequence[DeadLetter],
                     raise _Conflict
             break
     for letter in letters:
-        if origins.get(letter.origin) in writes:
+        if origins.get(id(letter)) in writes:
             result.sent.append(letter)
         else:
             result.skipped.append((letter, SUPERSEDED if letter.key in latest else GONE))

@@ -10,7 +10,7 @@ from __future__ import annotations
 import uuid
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 import msgspec
 from confluent_kafka import Message
@@ -22,6 +22,7 @@ from tocsin.stream.apps.client.reading.reader import headers_of
 from tocsin.stream.apps.client.replaying.replay import replay_into
 from tocsin.stream.apps.client.results import DeadLetter, Replay
 from tocsin.stream.apps.client.writing.sender import Sender
+from tocsin.stream.base.common.deferred_signals import deferring_signals
 from tocsin.stream.kafka.acls import check_topic_acl
 from tocsin.stream.kafka.dead_letter_record import MARK_HEADER
 
@@ -49,17 +50,41 @@ def find_unmarked(selection: Selection, batches: Iterable[list[Message]], last: 
 
 
 def replay_and_mark(connection: Connection, letters: dict[Place, DeadLetter]) -> Replay:
-    """Replay dead letters, and mark those that need no further replay, even after an error or an interrupt."""
+    """Replay dead letters, and mark those that need no further replay: after each chunk, and after an error."""
     settings, result = connection.settings, Replay([], [])
     check_topic_acl(settings, connection.metadata(), settings.topics.dead_letters, "Write")
+    marks = _Marks(connection, letters, result)
     try:
-        replay_into(result, connection, letters.values())
+        replay_into(result, connection, letters.values(), marks.chunk)
     finally:
-        # By identity, because two notifications can have equal letters.
-        done = {id(letter) for letter in (*result.sent, *(letter for letter, _ in result.skipped))}
-        done -= {id(letter) for letter, _ in result.failed}
-        _write_marks(connection, sorted(place for place, letter in letters.items() if id(letter) in done))
+        marks.write()
     return result
+
+
+class _Marks:
+    """Marks the letters of a growing result."""
+
+    def __init__(self, connection: Connection, letters: dict[Place, DeadLetter], result: Replay) -> None:
+        self._connection, self._result = connection, result
+        # By identity, because two notifications can have equal letters.
+        self._places = {id(letter): place for place, letter in letters.items()}
+        self._sent = self._skipped = 0
+
+    @contextmanager
+    def chunk(self) -> Iterator[None]:
+        """Mark what the block sends, before Ctrl-C or SIGTERM can end the process."""
+        with deferring_signals():
+            yield
+            self.write()
+
+    def write(self) -> None:
+        """Mark the letters that the result has gained since the last call."""
+        new = Replay(self._result.sent[self._sent :], self._result.skipped[self._skipped :])
+        done = {id(letter) for letter in (*new.sent, *(letter for letter, _ in new.skipped))}
+        done -= {id(letter) for letter, _ in new.failed}
+        _write_marks(self._connection, sorted(self._places[one] for one in done))
+        self._sent += len(new.sent)
+        self._skipped += len(new.skipped)
 
 
 def _marked_ranges(record: Message) -> list[tuple[int, int]]:

@@ -2,10 +2,13 @@
 
 import json
 import random
+import signal
+import subprocess
 import time
+from contextlib import closing
 
 import pytest
-from confluent_kafka import Producer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.support.waiting import wait_for
@@ -33,13 +36,13 @@ class Outages:
         self.admin.create_topics([NewTopic(name := self.topic(tenant), 1, 1, config=config)])[name].result(30)
         wait_for(lambda: name in self.admin.list_topics(timeout=10).topics, 30)
 
-    def reject(self, tenant, *values, headers=()):
+    def reject(self, tenant, *values, headers=(), millis=NOW):
         """Publish events, and a dead letter for each. Without a tenant, the job has rejected the events themselves."""
         line, events, letters = self.line, [], []
         for value in values:
-            events.append({"key": b"k", "value": value, "headers": [*headers], "timestamp": NOW, "partition": 0})
+            events.append({"key": b"k", "value": value, "headers": [*headers], "timestamp": millis, "partition": 0})
             reason, place = "destination.missing" if tenant else "event.json", (line.events, 0, self.offset)
-            letter = DeadLetter(b"k", value, reason, "", *place, tuple(headers), NOW)
+            letter = DeadLetter(b"k", value, reason, "", *place, tuple(headers), millis)
             record = dead_letter_record(letter, record_bytes(1_048_588), tenant and self.topic(tenant))
             letters.append(dict(zip(("key", "value", "headers"), record, strict=True), partition=self.offset % 2))
             self.offset += 1
@@ -102,21 +105,82 @@ def test_each_outage_is_replayed_once_and_a_failed_record_stays_new(outages, mon
     assert len(line("dead-letters").stdout.splitlines()) == 7
 
 
-def test_an_interrupted_replay_continues_where_it_stopped(outages, monkeypatch):
-    outages.reject("a", b"1", b"2", b"3")
+def numbers(start, stop):
+    return [b"%d" % number for number in range(start, stop)]
+
+
+@pytest.mark.parametrize("tenant", ["a", ""], ids=["destination", "events"])
+def test_letters_from_a_recreated_topic_are_no_repetitions(outages, tenant):
+    for values, millis in ((b"12", NOW - 2), (b"12", NOW - 2), (b"32", NOW - 1)):
+        outages.offset = 0
+        outages.reject(tenant, *(bytes([value]) for value in values), millis=millis)
+    outages.create("a")
+    done = outages.replay("--last", "6", "--new")
+    assert (done.returncode, "replayed 4 records, skipped 2" in done.stderr) == (0, True)
+    if tenant:
+        assert outages.received("a") == [b"1", b"2", b"3", b"2"], "the records of the earlier topic come first"
+    else:
+        assert sorted(one.value() for one in outages.line.messages(outages.line.events)[6:]) == [b"1", b"2", b"2", b"3"]
+
+
+def test_a_replay_warns_of_records_that_their_destination_may_delete_at_once(outages):
+    hour = {"retention.ms": "3600000"}
+    outages.create("short", **hour)
+    outages.create("stamped", **hour, **{"message.timestamp.type": "LogAppendTime"})
+    for tenant in ("short", "stamped"):
+        outages.reject(tenant, b"1", b"2", millis=time.time_ns() // 1_000_000 - 7_200_000)
+        outages.reject(tenant, b"3", millis=time.time_ns() // 1_000_000)
+    done = outages.replay()
+    (warning,) = (line for line in done.stderr.splitlines() if "retention.ms" in line)
+    assert (done.returncode, f"{outages.topic('short')} gets 2 records" in warning) == (0, True)
+    assert f"'tocsin dead-letters --destination {outages.topic('short')} --replay'" in warning
+
+
+def test_a_rejected_chunk_is_sent_singly_and_in_order(outages, monkeypatch):
+    monkeypatch.setattr(redelivery, "RECORDS_AT_ONCE", 4)
+    outages.create("a", **{"message.timestamp.before.max.ms": str(10**9)})
+    outages.reject("a", *numbers(0, 5))
+    outages.reject("a", b"too old", millis=NOW - 2 * 10**9)
+    outages.reject("a", *numbers(5, 10))
+    assert "replayed 10 records, skipped 1" in outages.replay().stderr
+    assert outages.received("a") == numbers(0, 10)
+    assert [json.loads(one)["value"] for one in outages.line("dead-letters", "--new").stdout.splitlines()] == ["too old"]
+
+
+def test_an_interrupted_replay_completes_its_chunk_and_continues_there(outages, monkeypatch):
+    outages.reject("a", *numbers(0, 5))
     outages.create("a")
     deliver = redelivery._deliver
 
-    def interrupt_at_the_last(producer, topic, letter):
-        if letter.value == b"3":
-            raise KeyboardInterrupt
-        return deliver(producer, topic, letter)
+    def interrupt_in_the_second(producer, topic, letters):
+        if letters[0].value == b"2":
+            signal.raise_signal(signal.SIGINT)
+        return deliver(producer, topic, letters)
 
     with monkeypatch.context() as patch:
-        patch.setattr(redelivery, "_deliver", interrupt_at_the_last)
+        patch.setattr(redelivery, "RECORDS_AT_ONCE", 2)
+        patch.setattr(redelivery, "_deliver", interrupt_in_the_second)
         assert outages.replay().returncode == 130
+    assert outages.received("a") == numbers(0, 4)
     assert outages.replay().returncode == 0
-    assert outages.received("a") == [b"1", b"2", b"3"]
+    assert outages.received("a") == numbers(0, 5)
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGKILL, marks=pytest.mark.exhaustive)])
+def test_a_terminated_replay_has_marked_what_it_sent(outages, number):
+    line, values, topic = outages.line, numbers(0, 10_000), outages.topic("a")
+    outages.reject("a", *values)
+    outages.create("a")
+    with closing(Consumer({"bootstrap.servers": line.bootstrap, "group.id": "look"})) as consumer:
+        with line.start("dead-letters", "--destination", topic, "--new", "--replay", stdout=subprocess.DEVNULL) as run:
+            while consumer.get_watermark_offsets(TopicPartition(topic, 0), 30)[1] <= 1_000 and run.poll() is None:
+                time.sleep(0.005)
+            run.send_signal(number)
+        assert run.returncode in (0, -number)
+    assert outages.replay().returncode == 0
+    received = outages.received("a")
+    assert list(dict.fromkeys(received)) == values
+    assert len(received) - len(values) <= (1_000 if number == signal.SIGKILL else 0)
 
 
 def test_an_open_transaction_of_the_job_hides_no_mark(outages, monkeypatch):

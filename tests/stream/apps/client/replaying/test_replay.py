@@ -4,7 +4,7 @@ import msgspec
 
 import tocsin
 from tocsin.stream.apps.client.replaying.replay import REPLAY_HEADER
-from tocsin.stream.apps.client.results import SUPERSEDED
+from tocsin.stream.apps.client.results import GONE, SUPERSEDED
 from tocsin.stream.apps.client.writing.transaction import Transactions
 from tocsin.stream.kafka.formats.record_headers import ORIGINAL_TIME_HEADER
 
@@ -81,6 +81,15 @@ def test_a_truncated_subscription_is_replayed_whole_and_a_foreign_one_not_at_all
     assert job.filters() == {"large": large}
 
 
+def test_a_letter_of_a_recreated_topic_does_not_stand_for_the_subscription_at_its_offset(job, client):
+    job.write("new", LONG)
+    job.start(**{"limits.leaves": 2})
+    job.catch_up()
+    (letter,) = client.dead_letters()
+    result = client.replay([msgspec.structs.replace(letter, key=b"old"), letter])
+    assert (result.sent, skipped(result)) == ([letter], {"old": GONE})
+
+
 def test_an_event_returns_to_its_partition_with_its_headers(job, client):
     def letter(key, offset, topic=job.topics.events, **more):
         return tocsin.DeadLetter("event.json", "", topic, 1, offset, 0, key.encode(), b"{}", **more)
@@ -88,12 +97,12 @@ def test_an_event_returns_to_its_partition_with_its_headers(job, client):
     result = client.replay(
         [
             letter("event", 7, headers=(("trace", b"t"),)),
-            letter("rejected again", 8, headers=((REPLAY_HEADER, b"1/7"),)),
+            letter("event", 8, headers=(("trace", b"t"), (REPLAY_HEADER, b"1/7"), (ORIGINAL_TIME_HEADER, b"0"))),
             letter("cut", 9, truncated=True),
             letter("notification", -1, job.topics.notifications),
         ]
     )
-    assert skipped(result).keys() == {"rejected again", "cut", "notification"}
+    assert skipped(result).keys() == {"event", "cut", "notification"}
     (record,) = job.records(job.topics.events, 1)
     assert (record.key(), record.value()) == (b"event", b"{}")
     assert record.headers() == [("trace", b"t"), (REPLAY_HEADER, b"1/7"), (ORIGINAL_TIME_HEADER, b"0")]
