@@ -138,7 +138,9 @@ class Output:
         """Give each alert the version of its key's last match, and append the earlier ones to ``subscriptions``."""
         rows = np.flatnonzero(np.isin(out[at.OUT_SLOT], list(self._recipients)))
         matched = out[at.OUT_PLACE, rows]
-        cited = np.where(out[at.OUT_STATUS, rows] == at.ENDED, events.columns[col.LOGGED, columns[EVENT, rows]], matched)
+        cited = np.where(
+            out[at.OUT_STATUS, rows] == at.ENDED, events.columns[col.LOGGED, columns[EVENT, rows]], matched
+        )
         cases = np.array([out[at.OUT_SLOT, rows], columns[SUBSCRIPTION, rows], matched, cited])
         distinct, codes = np.unique(cases, axis=1, return_inverse=True)
         numbers: dict[Definition, int] = {}

@@ -158,7 +158,11 @@ class AlertState:
         return list_incidents(self._tables, self._definitions, self._recipients, is_chosen)
 
     def update(
-        self, changed: Sequence[Definition], removed: Iterable[bytes] = (), since: int = 0, keeps_recipients: bool = True
+        self,
+        changed: Sequence[Definition],
+        removed: Iterable[bytes] = (),
+        since: int = 0,
+        keeps_recipients: bool = True,
     ) -> None:
         """Remove some subscriptions, and add or replace others, which have distinct ids.
 

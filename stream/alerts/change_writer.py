@@ -59,7 +59,9 @@ class ChangeWriter:
             self._unapplied |= dict.fromkeys(removed, (self._number, None))
             self._unapplied |= {new.id: (self._number, new) for new in changed}
             now, completes = time.time_ns() // 1000, self._number == self._listed_at
-            changes = ChangeList(self._number, changed, removed, now, completes, judges_waiting=True, keeps_recipients=True)
+            changes = ChangeList(
+                self._number, changed, removed, now, completes, judges_waiting=True, keeps_recipients=True
+            )
             value = msgspec.msgpack.encode(changes)
             pending.append((Kind.ALERT_LOG, CHANGES_KEY, value))
             if (size := size + len(value)) >= TRANSACTION_BYTES:

@@ -29,7 +29,12 @@ def deliveries(log):
     """Return the recipient, the status and the key of each alert, and the tenant whose event it shows."""
     assert log.topics == [f"tenant.{one['labels']['to']}" for one in log.alerts]
     return [
-        (one["labels"]["to"], one["alert"]["status"], *one["alert"]["key"]["k"], one.get("event_body", {}).get("tenant"))
+        (
+            one["labels"]["to"],
+            one["alert"]["status"],
+            *one["alert"]["key"]["k"],
+            one.get("event_body", {}).get("tenant"),
+        )
         for one in log.alerts
     ]
 

@@ -144,7 +144,9 @@ def test_a_rejected_chunk_is_sent_singly_and_in_order(outages, monkeypatch):
     outages.reject("a", *numbers(5, 10))
     assert "replayed 10 records, skipped 1" in outages.replay().stderr
     assert outages.received("a") == numbers(0, 10)
-    assert [json.loads(one)["value"] for one in outages.line("dead-letters", "--new").stdout.splitlines()] == ["too old"]
+    assert [json.loads(one)["value"] for one in outages.line("dead-letters", "--new").stdout.splitlines()] == [
+        "too old"
+    ]
 
 
 def test_an_interrupted_replay_completes_its_chunk_and_continues_there(outages, monkeypatch):
