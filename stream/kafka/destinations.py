@@ -9,6 +9,9 @@ a leader is worse: once a transaction has added it, Kafka can neither commit nor
 3. A topic that is blamed twice rejects records for a cause that its description does not show. The next attempt turns
    all of its records into dead letters, so every attempt either commits or brings that nearer.
 
+No check can help if a broker dies inside the transaction. So ``topics.require_spare_replica`` keeps the topics out that
+would then take no marker; see `tocsin.stream.kafka.spare_replicas`.
+
 The driver makes all decisions. A task gets a copy of them, and reports the topics to wait for and those to blame.
 """
 
@@ -25,7 +28,14 @@ from confluent_kafka import KafkaError, KafkaException
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.topic_descriptions import UNLIMITED, Destination, Rejection, TopicDescriptions, TopicLimits
+from tocsin.stream.kafka.topic_descriptions import (
+    UNASSIGNED,
+    UNLIMITED,
+    Destination,
+    Rejection,
+    TopicDescriptions,
+    TopicLimits,
+)
 
 BATCH_BYTES, RECORD_BYTES = 61, 36
 """The framing of a record batch, and the most that a record needs besides its headers."""
@@ -125,6 +135,7 @@ class Destinations:
         self.sleep: Callable[[float], None] = time.sleep
         self._configuration = configuration
         self._patience = topics.leader_wait_seconds
+        self._requires_spare = topics.require_spare_replica
         self._dead_letters = topics.dead_letters
         self._own = {topics.notifications, topics.unmatched}
         self._token = uuid.uuid4().hex
@@ -226,6 +237,7 @@ class Destinations:
             *(topic for topic, found in before.items() if topic in demand.topics and demand.may_exceed(found.limits)),
             *descriptions.older_than(LIMITS_SECONDS, watched, of_limits=True),
             *watched.intersection(self._blamed),
+            *(topic for topic, found in before.items() if UNASSIGNED in found.absent or self._is_barred(topic)),
         }
         troubled = {topic for topic, found in before.items() if found.absent or topic in self._outages}
         due = closed | doubted | troubled | descriptions.older_than(DESCRIPTION_SECONDS, watched)
@@ -237,10 +249,10 @@ class Destinations:
     def _update_outages(self, watched: frozenset[str], timeout: float) -> None:
         """Find the topics that take no records. Those that lack the same brokers share one wait."""
         known, topics = self._descriptions.known, watched - self._own
-        silent = self._descriptions.find_silent([topic for topic in topics if not known[topic].absent], timeout)
-        lacking = {
-            topic: known[topic].absent or frozenset(silent & known[topic].sole_leaders.keys()) for topic in topics
-        }
+        admitted = [topic for topic in topics if not self._is_barred(topic)]
+        silent = self._descriptions.find_silent([topic for topic in admitted if not known[topic].absent], timeout)
+        lacking = dict.fromkeys(topics, frozenset[int]())
+        lacking |= {topic: known[topic].absent or known[topic].needed_brokers & silent for topic in admitted}
         outages = {topic: outage for topic, outage in self._outages.items() if lacking.get(topic, True)}
         earlier = set(outages.values())
         for topic, brokers in lacking.items():
@@ -258,7 +270,16 @@ class Destinations:
         self._outages = {topic: Outage(one.brokers, one.waited + seconds) for topic, one in self._outages.items()}
         return True
 
+    def _is_barred(self, topic: str) -> bool:
+        return self._requires_spare and topic not in self._own and self._descriptions.known[topic].lacks_spare
+
     def _judge(self, topic: str) -> Destination:
+        if self._is_barred(topic):
+            message = (
+                f"the topic {topic} has no more replicas than its min.insync.replicas, and "
+                f"topics.require_spare_replica is set; add a replica or lower that minimum, and replay this dead letter"
+            )
+            return Destination(Rejection("destination.no_spare_replica", message))
         if (outage := self._outages.get(topic)) is None:
             return self._descriptions.known[topic]
         message = f"{_describe_outage([topic], outage.brokers)}; once that has ended, replay this dead letter"
@@ -275,11 +296,11 @@ def explain_blockage(settings: Settings) -> list[str]:
         return []
     with suppress(KafkaException, TocsinError):
         descriptions = TopicDescriptions(clients.common(settings))
-        descriptions.refresh([topic for topic in descriptions.list_degraded() if topic in permitted], seconds=0)
+        descriptions.refresh(descriptions.list_degraded(permitted.__contains__), seconds=0)
         if absent := {topic: found.absent for topic, found in descriptions.known.items() if found.absent}:
             return [
                 f"{_describe_outage(absent, frozenset[int]().union(*absent.values()))}; if that began during a "
-                f"transaction, Kafka completes no other until the broker is back or the topic is deleted"
+                f"transaction, Kafka completes no other until that has ended or the topic is deleted"
             ]
     return []
 
@@ -291,8 +312,13 @@ def name_topics(topics: Collection[str], most: int = 5) -> str:
 
 
 def _describe_outage(topics: Collection[str], brokers: Collection[int]) -> str:
-    numbers = ", ".join(map(str, sorted(brokers)))
-    return (
-        f"{name_topics(topics)} {'has' if len(topics) == 1 else 'have'} a partition without a leader or with too few "
-        f"replicas, for lack of broker{'s' * (len(brokers) > 1)} {numbers}"
-    )
+    numbers, causes = sorted(set(brokers) - {UNASSIGNED}), []
+    if numbers:
+        named = f"broker{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers))}"
+        causes.append(f"without a leader or with too few replicas, for lack of {named}")
+    if UNASSIGNED in brokers:
+        causes.append(
+            "with fewer replicas than min.insync.replicas, to which Kafka before 3.7 cannot write (add replicas, or "
+            "lower that setting)"
+        )
+    return f"{name_topics(topics)} {'has' if len(topics) == 1 else 'have'} a partition {', or one '.join(causes)}"

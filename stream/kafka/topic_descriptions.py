@@ -1,10 +1,11 @@
-"""Asks the brokers what many topics accept, in a fixed number of requests, and whether their leaders answer."""
+"""Asks the brokers what many topics accept, in a fixed number of requests, and whether their brokers answer."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
+from functools import cache
 from typing import Any, NamedTuple
 
 from confluent_kafka import (
@@ -29,6 +30,13 @@ broker checks it later, and by its own clock."""
 FIRST_TIMEOUT_SECONDS, SECONDS_PER_TOPIC = 2.0, 0.002
 """The timeout of a first request is short, because the client may have chosen a dead broker. It doubles after that."""
 
+UNASSIGNED = -1
+"""Stands among the absent brokers for a replica that a partition needs, but that no broker has been given."""
+
+_SINCE_3_6, _SINCE_3_8 = "message.timestamp.before.max.ms", "compression.gzip.level"
+_BROKER_SINCE_3_7 = "telemetry.max.bytes"
+"""Settings that tell Kafka's version, which the client does not report. Topics gained none in 3.7."""
+
 _MISSING = (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError.TOPIC_EXCEPTION)
 
 
@@ -52,6 +60,9 @@ class TopicLimits(NamedTuple):
         The age at which a record can be deleted, if that is measured by the timestamp that its producer gave it.
     min_in_sync
         Its ``min.insync.replicas``.
+    caps_minimum
+        Whether the brokers ask no partition for more replicas than it has, as they do since Kafka 3.7. None if the
+        topic's configuration does not tell.
     """
 
     max_bytes: int = UNLIMITED
@@ -60,6 +71,7 @@ class TopicLimits(NamedTuple):
     is_compacted: bool = False
     retention_ms: int = UNLIMITED
     min_in_sync: int = 1
+    caps_minimum: bool | None = True
 
     def timestamps(self) -> tuple[int, int]:
         """Return the earliest and the latest timestamp that the topic accepts now."""
@@ -82,9 +94,13 @@ class Destination(NamedTuple):
     topic_id
         Changes when the topic is deleted and created again.
     absent
-        The brokers for lack of which a partition has no leader, or too few replicas in sync.
+        The brokers for lack of which a partition has no leader, or too few replicas in sync; or `UNASSIGNED`.
     sole_leaders
-        The brokers whose loss would have that effect, each with such a partition.
+        The brokers with the only replica in sync of a partition, each with that partition.
+    needed_replicas
+        The other brokers whose loss would leave a partition with too few replicas in sync.
+    lacks_spare
+        Whether the cluster has several brokers, and a partition has no more assigned replicas than it needs.
     """
 
     problem: Rejection | None = None
@@ -93,6 +109,13 @@ class Destination(NamedTuple):
     limits: TopicLimits = TopicLimits()
     absent: frozenset[int] = frozenset()
     sole_leaders: Mapping[int, int] = {}
+    needed_replicas: frozenset[int] = frozenset()
+    lacks_spare: bool = False
+
+    @property
+    def needed_brokers(self) -> frozenset[int]:
+        """The brokers without any one of which the topic would take no records."""
+        return self.needed_replicas.union(self.sole_leaders)
 
 
 class TopicDescriptions:
@@ -110,6 +133,7 @@ class TopicDescriptions:
         self._limits_fetched_at: dict[str, float] = {}
         self._configuration = configuration
         self._admin = AdminClient(configuration)
+        self._brokers: set[int] = set()  # a broker that is down is still a part of the cluster
 
     def older_than(self, seconds: float, topics: Collection[str], of_limits: bool = False) -> set[str]:
         """Return the topics whose description, or the limits in it, is unknown or has this age."""
@@ -141,28 +165,59 @@ class TopicDescriptions:
             clients.retry_transient(attempt, seconds)
 
     def find_silent(self, topics: Collection[str], seconds: float) -> set[int]:
-        """Return the `Destination.sole_leaders` of known topics that do not answer within ``seconds``.
+        """Return the `Destination.needed_brokers` of known topics that do not answer within ``seconds``.
 
-        The metadata names a dead broker as the leader until its session has expired.
+        The metadata lists a dead broker as the leader, or as in sync, until its session has expired.
         """
         places = {
             leader: (topic, number) for topic in topics for leader, number in self.known[topic].sole_leaders.items()
         }
         answers = {leader: self._ask_leader(TopicPartition(*place), seconds) for leader, place in places.items()}
+        replicas = {broker for topic in topics for broker in self.known[topic].needed_replicas}
+        configurations = {broker: self._ask_broker(broker, seconds) for broker in replicas}
         silent = set(places)
         for leader, answer in answers.items():
             with suppress(KafkaException):
                 if answer.result().offset != OFFSET_INVALID:  # librdkafka reports a lost response in that way
                     silent.remove(leader)
-        return silent
+        return silent | {broker for broker, answer in configurations.items() if not _has_answered(answer)}
 
-    def list_degraded(self) -> list[str]:
-        """Return all topics with a partition that lacks a leader or a replica. Raise KafkaException without retries."""
+    def list_degraded(self, is_chosen: Callable[[str], bool]) -> list[str]:
+        """Return the chosen topics that may lack a leader or a replica. Raise KafkaException without retries."""
+        listed = self._admin.list_topics(timeout=clients.request_seconds()).topics
+        topics = {name: topic.partitions.values() for name, topic in listed.items() if is_chosen(name)}
+        samples = fetch_limits(self._admin, list(topics)[:1], clients.request_seconds()).values()
+        if not all(sample.caps_minimum for sample in samples):  # a topic can then lack replicas that it never had
+            return list(topics)
         return [
             name
-            for name, topic in self._admin.list_topics(timeout=clients.request_seconds()).topics.items()
-            if any(one.leader < 0 or len(one.isrs) < len(one.replicas) for one in topic.partitions.values())
+            for name, partitions in topics.items()
+            if any(one.leader < 0 or len(one.isrs) < len(one.replicas) for one in partitions)
         ]
+
+    def list_without_spare(self, is_chosen: Callable[[str], bool]) -> list[str]:
+        """Return the chosen topics with `Destination.lacks_spare`. Raise KafkaException without retries."""
+        listing = self._admin.list_topics(timeout=clients.request_seconds())
+        partitions = (partition for topic in listing.topics.values() for partition in topic.partitions.values())
+        self._brokers.update(listing.brokers, *(partition.replicas for partition in partitions))
+        topics = list(filter(is_chosen, listing.topics)) if len(self._brokers) > 1 else []
+        self.refresh(topics, topics, seconds=0)
+        return [topic for topic in topics if self.known[topic].lacks_spare]
+
+    def _ask_broker(self, broker: int, seconds: float) -> Any:
+        """Return a future of a broker's configuration. No other request of the client can be aimed at a follower."""
+        resource = ConfigResource(ResourceType.BROKER, str(broker))
+        [answer] = self._admin.describe_configs([resource], request_timeout=seconds).values()
+        return answer
+
+    def _is_since_3_7(self, broker: int, timeout: float) -> bool:
+        """Tell Kafka 3.7 from 3.6. Without the permission, assume the version under which more topics work."""
+        try:
+            return _BROKER_SINCE_3_7 in self._ask_broker(broker, timeout).result()
+        except KafkaException as error:
+            if error.args[0].code() in clients.TRANSIENT_ERRORS:
+                raise
+            return True
 
     def _ask_leader(self, place: TopicPartition, seconds: float) -> Any:
         """Return a future. Each leader gets a request of its own, because a timeout fails all partitions of one."""
@@ -178,16 +233,20 @@ class TopicDescriptions:
             TopicCollection(topics), include_authorized_operations=True, request_timeout=timeout
         )
         found = {topic: _read_description(topic, answer) for topic, answer in answers.items()}
-        has_other_brokers = len(cluster.result().nodes) > 1
+        self._brokers.update(node.id for node in cluster.result().nodes)
         ids = {topic: str(one.topic_id) for topic, one in found.items() if not isinstance(one, Rejection)}
         new = [topic for topic in ids if topic not in self.known or self.known[topic].topic_id != ids[topic]]
         limits = fetch_limits(admin, {*new, *(topic for topic in with_limits if topic in ids)}, timeout)
+        is_since_3_7 = cache(self._is_since_3_7)
         for topic, one in found.items():
             if isinstance(one, Rejection):
                 self.known[topic] = Destination(one)
             else:
                 own = limits[topic] if topic in limits else self.known[topic].limits
-                self.known[topic] = _describe_partitions(ids[topic], one.partitions, own, has_other_brokers)
+                if own.caps_minimum is None and (leaders := _find_short_leaders(one.partitions, own)):
+                    own = own._replace(caps_minimum=all(is_since_3_7(leader, timeout) for leader in leaders))
+                self._brokers.update(node.id for partition in one.partitions for node in partition.replicas)
+                self.known[topic] = _describe_partitions(ids[topic], one.partitions, own, len(self._brokers) > 1)
         self._fetched_at |= dict.fromkeys(topics, time.monotonic())
         self._limits_fetched_at |= dict.fromkeys(limits, time.monotonic())
 
@@ -217,9 +276,23 @@ def _read_description(topic: str, answer: Any) -> Any:
     return found
 
 
+def _has_answered(answer: Any) -> bool:
+    """Wait for a future. A refusal is an answer too, so this needs no permission."""
+    try:
+        answer.result()
+    except KafkaException as error:
+        return bool(error.args[0].code() > 0)  # the client's own errors are negative
+    return True
+
+
 def _denied(topic: str) -> Rejection:
     message = f"the job may not write to the topic {topic}; grant it Write on the topic, and replay this dead letter"
     return Rejection("destination.denied", message)
+
+
+def _find_short_leaders(partitions: list[Any], limits: TopicLimits) -> set[int]:
+    """Return the leaders of the partitions that have fewer replicas than the topic's minimum."""
+    return {one.leader.id for one in partitions if one.leader is not None and len(one.replicas) < limits.min_in_sync}
 
 
 def _describe_partitions(
@@ -227,16 +300,24 @@ def _describe_partitions(
 ) -> Destination:
     absent: set[int] = set()
     sole_leaders: dict[int, int] = {}
+    needed_replicas: set[int] = set()
     for partition in partitions:
         replicas, in_sync = ({node.id for node in nodes} for nodes in (partition.replicas, partition.isr))
         needed = min(limits.min_in_sync, len(replicas))
         if partition.leader is None:
             absent |= replicas
+        elif len(replicas) < limits.min_in_sync and limits.caps_minimum is False:
+            absent.add(UNASSIGNED)
         elif len(in_sync) < needed:
             absent |= replicas - in_sync
         elif len(in_sync) == needed and has_other_brokers:  # the loss of the only broker stops the job anyway
-            sole_leaders[partition.leader.id] = partition.id
-    return Destination(None, topic_id, len(partitions), limits, frozenset(absent), sole_leaders)
+            if needed == 1:
+                sole_leaders[partition.leader.id] = partition.id
+            else:
+                needed_replicas |= in_sync
+    lacks_spare = has_other_brokers and any(len(one.replicas) <= limits.min_in_sync for one in partitions)
+    brokers = frozenset(absent), sole_leaders, frozenset(needed_replicas)
+    return Destination(None, topic_id, len(partitions), limits, *brokers, lacks_spare)
 
 
 def _read_limits(answer: Any) -> TopicLimits:
@@ -258,4 +339,13 @@ def _read_limits(answer: Any) -> TopicLimits:
         before, after = (limit(f"message.timestamp.{side}.max.ms", either) for side in ("before", "after"))
         retention = limit("retention.ms") if "delete" in policy else UNLIMITED
     min_in_sync = int(entries.get("min.insync.replicas") or 1)
-    return TopicLimits(limit("max.message.bytes"), before, after, "compact" in policy, retention, min_in_sync)
+    caps = _caps_minimum(entries)
+    return TopicLimits(limit("max.message.bytes"), before, after, "compact" in policy, retention, min_in_sync, caps)
+
+
+def _caps_minimum(names: Collection[str]) -> bool | None:
+    """Return `TopicLimits.caps_minimum` for a topic with these settings. A service that imitates Kafka has few."""
+    is_kafka_before_4 = "message.format.version" in names and "follower.replication.throttled.replicas" in names
+    if not is_kafka_before_4 or _SINCE_3_8 in names:
+        return True
+    return None if _SINCE_3_6 in names else False

@@ -46,6 +46,8 @@ class Health(msgspec.Struct, frozen=True):
         With ``job.standby``, "active" or "standby".
     output_delays
         A sentence for each kind of output that the brokers slow down, with the cause.
+    output_warnings
+        A sentence about the destinations without a spare replica, if there are any.
     """
 
     job: str
@@ -58,6 +60,7 @@ class Health(msgspec.Struct, frozen=True):
     alert_delays: list[str] = []
     role: str = ""
     output_delays: list[str] = []
+    output_warnings: list[str] = []
 
 
 class JobState:
@@ -87,6 +90,7 @@ class JobState:
         self.alert_delays: list[str] = []
         self.output_delays: list[str] = []
         self.blockages: list[str] = []
+        self.output_warnings: list[str] = []
         self.role = ""
         self.jvm_silence: Callable[[], float] = lambda: 0.0
         self._silence_limit = min(stall_seconds, silence_seconds)
@@ -129,7 +133,9 @@ class JobState:
         identity = self._job, os.getpid(), self._version
         ready, stalled = alive and self._ready, max(self.stalls.seconds(), self._held_up_seconds())
         delays = self.output_delays + self.blockages
-        return Health(*identity, state, alive, ready, stalled, self.alert_delays, self.role, delays)
+        return Health(
+            *identity, state, alive, ready, stalled, self.alert_delays, self.role, delays, self.output_warnings
+        )
 
     def _held_up_seconds(self) -> float:
         """Return for how long a silent JVM has kept micro-batches from starting. A standby has none."""

@@ -40,7 +40,7 @@ _CODES: Final = {
     "weights": "length range position conflict sum",
     "registry": "schema_unknown schema_invalid unavailable",
     "notification": "too_large topic_not_permitted",
-    "destination": "missing denied too_large timestamp no_key rejected unavailable",
+    "destination": "missing denied too_large timestamp no_key rejected unavailable no_spare_replica",
     "record": "unforeseen",
 }
 """The second parts of the codes in ``docs/reason-codes.md``, by their first part."""

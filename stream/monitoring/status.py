@@ -27,6 +27,7 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.errors import BrokersUnreachable
+from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
 from tocsin.stream.monitoring.endpoint import Health
 from tocsin.stream.monitoring.instances import Instance, list_instances
 
@@ -99,6 +100,7 @@ class _KeywordFields(msgspec.Struct, kw_only=True):
     role: str = ""
     instances: list[Instance] = []
     output_delays: list[str] = []
+    output_warnings: list[str] = []
 
 
 class Status(_KeywordFields):
@@ -143,6 +145,7 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
         status.job, status.alive, status.ready, status.state = health.job, health.alive, health.ready, health.state
         status.stalled_seconds, status.alert_delays = health.stalled_seconds, health.alert_delays
         status.role, status.output_delays = health.role, health.output_delays
+        status.output_warnings = health.output_warnings
         status.rates = _rates(url) if url is not None and health.role != "standby" else None
     elif endpoint is not None and held is None:
         status.state = f"no job answers at {endpoint}"
@@ -158,6 +161,8 @@ def status_of(settings: Settings, endpoint: str | None = None) -> Status:
                     status.instances = list_instances(settings, ends)
             if health is None:  # otherwise the job has told
                 status.output_delays = explain_blockage(settings)
+            if health is None or health.role == "standby":
+                status.output_warnings = SpareReplicaCheck(settings, lambda _: None).poll()
     except TocsinError as error:
         status.kafka = str(error)
         if status.alive and isinstance(error, BrokersUnreachable):

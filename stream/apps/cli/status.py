@@ -84,6 +84,7 @@ def _lines(report: Status) -> Iterator[tuple[str, str]]:
     if report.alive and (report.stalled_seconds or 0) >= SLOW_BATCH_SECONDS:
         yield "micro-batch", f"nothing committed for {report.stalled_seconds:,.0f} s"
     yield from (("slowed", delay) for delay in report.output_delays)
+    yield from (("warning", warning) for warning in report.output_warnings)
     yield from (("alerts", delay) for delay in report.alert_delays)
     if report.endpoint is not None:
         yield "endpoint", report.endpoint

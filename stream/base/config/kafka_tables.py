@@ -100,6 +100,14 @@ class Topics(msgspec.Struct, frozen=True, kw_only=True):
             "letters until it is back. Keep this above the time that the brokers need for a failover."
         ),
     ] = 60.0
+    require_spare_replica: Annotated[
+        bool,
+        Meta(
+            description="Whether records become dead letters if their destination has no more replicas than its "
+            "min.insync.replicas, so that one broker's death cannot stop the other destinations. It has no effect "
+            "with a single broker."
+        ),
+    ] = False
 
     @property
     def notification_topics(self) -> tuple[str, ...]:

@@ -23,6 +23,7 @@ class Cluster(TopicDescriptions):
     def __init__(self):
         self.known, self.now, self.latency = {}, 0.0, 0.0
         self.down, self.fenced, self.later = set(), set(), {}
+        self.limits = TopicLimits(min_in_sync=2)
 
     def sleep(self, seconds):
         self.now += seconds
@@ -47,10 +48,10 @@ class Cluster(TopicDescriptions):
             replicas = [SimpleNamespace(id=broker) for broker in REPLICAS[topic]]
             in_sync = [node for node in replicas if node.id not in self.fenced]
             partition = SimpleNamespace(id=0, replicas=replicas, isr=in_sync, leader=next(iter(in_sync), None))
-            self.known[topic] = _describe_partitions("id", [partition], TopicLimits(min_in_sync=2), True)
+            self.known[topic] = _describe_partitions("id", [partition], self.limits, True)
 
     def find_silent(self, topics, seconds):
-        silent = {leader for topic in topics for leader in self.known[topic].sole_leaders} & self.down
+        silent = {broker for topic in topics for broker in self.known[topic].needed_brokers} & self.down
         self.sleep(seconds if silent else 0)
         return silent
 
@@ -93,6 +94,38 @@ def test_each_outage_is_waited_for_once_however_many_topics_it_affects(cluster, 
     assert owner.describe_outages() == []
     cluster.kill(1)
     assert prepare("b") == (60, ["b"])
+
+
+def test_a_dead_follower_that_still_counts_as_in_sync_is_an_outage(cluster, prepare):
+    assert prepare("pair", "replicated") == (0, [])
+    cluster.kill(1)
+    assert prepare("pair", "replicated") == (60, ["pair"])
+
+
+def test_a_topic_with_fewer_replicas_than_old_brokers_need_is_an_outage(cluster, owner, prepare, monkeypatch):
+    monkeypatch.setitem(REPLICAS, "letters", [3, 2, 1])
+    cluster.limits = TopicLimits(min_in_sync=2, caps_minimum=False)
+    assert prepare("a", "pair") == (60, ["a"])
+    assert "the topic a has a partition with fewer replicas than min.insync.replicas" in owner.describe_outages()[0]
+    cluster.limits = TopicLimits(min_in_sync=1, caps_minimum=False)
+    assert prepare("a") == (0, [])
+
+
+def test_required_spare_replicas_keep_topics_out_without_a_wait_whichever_broker_is_down(cluster):
+    given = ["topics.notifications=own", "topics.dead_letters=letters", "topics.require_spare_replica=true"]
+    owner = Destinations(load_settings(None, given, {}), {})
+
+    def rejected():
+        found = owner.prepare(Demand(frozenset(["a", "pair", "replicated", "own"])))
+        return {topic: one.problem.reason for topic, one in found.items() if one.problem}
+
+    for down in ((), (1,), (2,), (3,)):
+        cluster.down = cluster.fenced = set(down)
+        cluster.known.clear()
+        assert rejected() == dict.fromkeys(["a", "pair"], "destination.no_spare_replica")
+    assert (cluster.now, owner.describe_outages()) == (0, [])
+    cluster.limits = TopicLimits(min_in_sync=1)
+    assert rejected().keys() == {"a"}
 
 
 def test_an_idle_job_notices_the_end_of_an_outage(cluster, owner, prepare):

@@ -1,0 +1,72 @@
+"""Destinations with few replicas, on real brokers. `tests/faults/destination_faults.py` adds a running job."""
+
+import time
+
+import pytest
+from confluent_kafka.admin import NewTopic
+
+from tests.faults.cluster import started_cluster
+from tests.spark_versions.kills import OLD_BROKER_LOCK
+from tests.stream.commit.test_destinations import Router
+from tests.support.stream.brokers import Broker
+from tests.support.stream.routing import Record
+from tests.support.waiting import wait_for
+from tocsin.stream.base.jvm import broker as embedded
+from tocsin.stream.base.jvm import jars
+from tocsin.stream.kafka import clients, spare_replicas
+from tocsin.stream.kafka.destinations import explain_blockage
+from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
+from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
+from tocsin.stream.monitoring.status import status_of
+
+SENT = [Record(b"k", b"v", (), time.time_ns() // 1_000_000)]
+TWO_IN_SYNC = {"min.insync.replicas": "2"}
+
+
+def test_a_single_new_broker_serves_a_topic_that_asks_for_two_replicas_and_needs_no_spare(broker):
+    router = Router(broker.bootstrap_servers, "topics.require_spare_replica=true")
+    router.create(short=TWO_IN_SYNC)
+    with router.start():
+        assert router.forward(["short"], SENT) == {}
+    assert router.read("short") == SENT
+    assert SpareReplicaCheck(router.settings, pytest.fail).poll() == []
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("mode", ["driver", "tasks"])
+def test_a_topic_with_fewer_replicas_than_an_old_broker_needs_stops_no_other(monkeypatch, mode):
+    monkeypatch.setattr(embedded, "broker_jars", lambda: jars._fetch(jars._locked(OLD_BROKER_LOCK), None))
+    with Broker() as broker:
+        router = Router(broker.bootstrap_servers, f"job.commit={mode}", "topics.leader_wait_seconds=1")
+        router.create(short=TWO_IN_SYNC, sound={})
+        with router.start():
+            assert router.forward(["short", "sound"], SENT) == {"destination.unavailable": 1}
+            told = [*router.output.describe_delays(), *explain_blockage(router.settings)]
+        assert router.read("sound") == SENT
+    assert sum(f"{router.prefix}short has a partition with fewer replicas than min.insync" in one for one in told) == 2
+
+
+@pytest.mark.exhaustive
+def test_on_a_cluster_topics_without_a_spare_are_named_once_and_a_dead_follower_is_found(tmp_path, monkeypatch):
+    monkeypatch.setattr(spare_replicas, "LIMITS_SECONDS", 0)
+    with started_cluster(tmp_path) as cluster:
+        router, logged = Router(cluster.bootstrap_servers, "topics.replication_factor=3"), []
+        placed = {"one": [1], "pair": [1, 2], "three": [1, 2, 3]}
+        new = [NewTopic(router.prefix + name, 1, replica_assignment=[own]) for name, own in placed.items()]
+        for answer in router.admin.create_topics(new).values():
+            answer.result(60)
+        names, check = [one.topic for one in new], SpareReplicaCheck(router.settings, logged.append)
+        sentence = f"the topics {names[0]}, {names[1]} have no more replicas than min.insync.replicas"
+        wait_for(lambda: any(sentence in one for one in check.poll()), 60)
+        assert sentence in status_of(router.settings).output_warnings[0]
+
+        descriptions = TopicDescriptions(clients.common(router.settings))
+        descriptions.refresh(names)
+        assert descriptions.find_silent(names, 30) == set()
+        cluster.brokers[2].kill()
+        assert descriptions.find_silent(names, 5) == {2}
+
+        wait_for(lambda: descriptions.refresh(names) or descriptions.known[names[1]].absent == {2}, 120)
+        assert [descriptions.known[name].lacks_spare for name in names] == [True, True, False]
+        assert sentence in check.poll()[0]
+    assert [sum(name in line for line in logged) for name in names] == [1, 1, 0]
