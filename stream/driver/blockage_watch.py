@@ -1,9 +1,10 @@
-"""Names the destinations that may be what a start or a micro-batch is waiting for."""
+"""Names the destinations that may be what a start or a micro-batch is waiting for, or that could become that."""
 
 from __future__ import annotations
 
 from tocsin.stream.driver.context import JobContext
 from tocsin.stream.kafka.destinations import explain_blockage
+from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
 
 
 class BlockageWatch:
@@ -14,6 +15,7 @@ class BlockageWatch:
 
     def __init__(self, context: JobContext) -> None:
         self._context = context
+        self._spares = SpareReplicaCheck(context.settings, context.log)
 
     def poll(self) -> None:
         """Publish what may block the job, and log it when it appears."""
@@ -25,3 +27,4 @@ class BlockageWatch:
             if sentence not in state.blockages:
                 self._context.log(f"warning: {sentence}")
         state.blockages = found
+        state.output_warnings = [] if health.role == "standby" else self._spares.poll()
