@@ -14,7 +14,8 @@ from pathlib import Path
 from benchmarks.support import processes
 from tests.e2e.harness import PATIENCE
 from tests.faults.cluster import GROUPS, TRANSACTIONS, Cluster
-from tests.faults.destination_faults import DESTINATION_FAULTS
+from tests.faults.destination_faults import DESTINATION_FAULTS, OUTAGE_FAULTS, SPARE_FAULTS
+from tests.faults.takeover_faults import MATCHING, STANDING_BY
 from tests.faults.world import Unexplained, World
 from tests.support.stream.brokers import Broker
 
@@ -25,19 +26,37 @@ Victim = Callable[["ClusterWorld"], Broker]
 
 
 class ClusterWorld(World):
-    """The job under test, connected directly to three brokers."""
+    """The job under test, connected directly to three brokers. A standby may take over, but neither may exit."""
 
     must_stay_up = True
     pause = 0.25  # the brokers need the processor
 
     def __init__(
-        self, cluster: Cluster, folder: Path, seed: int, commit: str, shards: int, forwards: bool = False
+        self,
+        cluster: Cluster,
+        folder: Path,
+        seed: int,
+        commit: str,
+        shards: int,
+        forwards: bool = False,
+        standby: bool = False,
+        spares: bool = False,
     ) -> None:
         self.cluster = cluster
         # Commit markers can wait for an election; the job would match without the subscriptions behind them.
         settings = {"subscriptions.open_transaction_seconds": 60, "shards": shards}
-        faults = CLUSTER_FAULTS | DESTINATION_FAULTS
+        settings |= {"standby": "true"} if standby else {}
+        settings |= {"topics.require_spare_replica": "true"} if spares else {}
+        faults = CLUSTER_FAULTS | DESTINATION_FAULTS | OUTAGE_FAULTS | SPARE_FAULTS
         super().__init__(cluster.bootstrap_servers, folder, seed, faults, settings, commit, forwards)
+        self.standby = self.another_job() if standby else None
+
+    def start(self) -> None:
+        self.job.start()
+        if self.standby is not None:
+            self.job.await_words(MATCHING)
+            self.standby.start(wait=False)
+            self.standby.await_words(STANDING_BY)
 
     def leader_of(self, topic: str) -> Broker:
         """Return the leader of a random partition."""
@@ -58,6 +77,11 @@ class ClusterWorld(World):
             if time.monotonic() > deadline:
                 raise Unexplained(f"some replicas were still out of sync after {PATIENCE:g} s")
             self.load(0.1)
+        if self.standby is not None:
+            self.standby.process.check()
+            if MATCHING in self.standby.process.log.read_text():
+                self.job, self.standby = self.standby, self.job
+                self.standby.clear_log()
 
 
 def rolling_restart(world: ClusterWorld) -> None:

@@ -9,6 +9,7 @@ import signal
 import time
 import uuid
 from collections import Counter
+from functools import partial
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -28,7 +29,7 @@ WAIT_SECONDS, FAILOVER_SECONDS = 30.0, 45.0
 
 MISSING_TOPICS, EVENTS_FOR_MISSING = 3_000, 10
 
-MISSING, UNAVAILABLE = "destination.missing", "destination.unavailable"
+MISSING, UNAVAILABLE, NO_SPARE = "destination.missing", "destination.unavailable", "destination.no_spare_replica"
 
 
 class Tenants:
@@ -49,9 +50,9 @@ class Tenants:
         text = f'"$key" in ({keys}) and {numbers}'
         self._world.client.subscribe({topic: {"filter": text, "topic": topic} for topic in self.topics})
 
-    def create(self, partitions, broker=None):
-        """Create the topic, with three replicas or with its only one on a broker."""
-        placed = {"replication_factor": 3} if broker is None else {"replica_assignment": [[broker]] * partitions}
+    def create(self, partitions, *brokers):
+        """Create the topic, with three replicas or with one on each of these brokers. The first is the leader."""
+        placed = {"replica_assignment": [[*brokers]] * partitions} if brokers else {"replication_factor": 3}
         self._admin.create_topics([NewTopic(self.topic, partitions, **placed)])[self.topic].result(PATIENCE)
         self._partitions = partitions
 
@@ -73,7 +74,7 @@ class Tenants:
         self._world.catch_up()
         self._world.client.unsubscribe(self.topics)
         sent, verdict = self._check.sent_with_shared_keys(self._numbers), self._check.passing_verdict
-        letters = self._check.take_passing_letters()
+        letters = self._check.take_passing_letters(*self.topics)
         found = Counter((letter.destination, _number(letter.headers)) for letter in letters)
         for reason in {letter.reason for letter in letters} - set(reasons):
             verdict.note("wrong", f"{self.topic} has a dead letter with the reason {reason}")
@@ -117,10 +118,10 @@ def _load(world, seconds):
         world.load(0.1)
 
 
-def _served(world, partitions, broker=None):
+def _served(world, partitions, *brokers):
     """Return a new tenant whose topic the job has written to."""
     tenant = Tenants(world)
-    tenant.create(partitions, broker)
+    tenant.create(partitions, *brokers)
     tenant.await_known()
     tenant.subscribe()
     _load(world, 1.0)
@@ -202,17 +203,52 @@ def only_replica_killed(world):
     tenant.judge([UNAVAILABLE])
 
 
-def only_replica_killed_in_a_transaction(world):
-    """Kafka cannot complete that transaction. The job names the topic, and continues once the broker is back."""
-    node = world.random.choice(NODES)
-    tenant = _served(world, 2, node)
+def needed_follower_killed(world):
+    """The broker dies while the job is idle, and still counts as in sync when the next event comes."""
+    leader, follower = world.random.sample(NODES, 2)
+    tenant = _served(world, 2, leader, follower)
+    with _dead(world, follower):
+        _time_others(world, world.job.settings.topics.leader_wait_seconds + WAIT_SECONDS + FAILOVER_SECONDS)
+        _await_named(world, tenant.topic, "dead letters")
+    tenant.judge([UNAVAILABLE])
+
+
+def killed_without_spares(node, world):
+    """With ``topics.require_spare_replica``, a broker that two tenants depend on dies inside a transaction."""
+    lacking, sound = [Tenants(world), Tenants(world)], Tenants(world)
+    lacking[0].create(2, node)
+    lacking[1].create(2, node % len(NODES) + 1, node)
+    sound.create(3)
+    for tenant in (*lacking, sound):
+        tenant.await_known()
+        tenant.subscribe()
+    _load(world, 1.0)
+    world.catch_up()
+    with _dead_in_a_transaction(world, node):
+        _time_others(world, FAILOVER_SECONDS)
+    _await_named(world, lacking[1].topic, "require_spare_replica")
+    for tenant in lacking:
+        tenant.judge([NO_SPARE], is_served=False)
+    sound.judge()
+
+
+@contextlib.contextmanager
+def _dead_in_a_transaction(world, node):
     world.job.arm("events.offsets-sent" if world.commit == "driver" else "task.offsets-sent", signal.SIGSTOP)
-    world.burst(False)  # so that the transaction has records for the tenant
+    world.burst(False)  # so that the transaction has records for the tenants
     world.load_while(lambda: world.job.armed, ARMED_SECONDS)
     world.job.disarm()
     with _dead(world, node):
         time.sleep(0.1)  # the failpoint is disarmed just before the signal is sent
         processes.send(signal.SIGCONT, world.job.members())
+        yield
+
+
+def only_replica_killed_in_a_transaction(world):
+    """Kafka cannot complete that transaction. The job names the topic, and continues once the broker is back."""
+    node = world.random.choice(NODES)
+    tenant = _served(world, 2, node)
+    with _dead_in_a_transaction(world, node):
         world.load(2.0)
         _await_named(world, tenant.topic, "during a transaction")
     tenant.judge([UNAVAILABLE])
@@ -221,7 +257,8 @@ def only_replica_killed_in_a_transaction(world):
 def _await_named(world, topic, words):
     def is_named():
         world.job.process.check()
-        return any(topic in delay and words in delay for delay in status_of(world.job.settings).output_delays)
+        status = status_of(world.job.settings)
+        return any(topic in text and words in text for text in status.output_delays + status.output_warnings)
 
     try:
         wait_for(lambda: is_named() and topic in world.job.process.log.read_text(), PATIENCE)
@@ -234,6 +271,14 @@ DESTINATION_FAULTS = {
     "destination with fewer partitions": fewer_partitions,
     "destinations missing": many_missing,
     "destination new, broker killed": new_topic_without_a_broker,
+}
+
+OUTAGE_FAULTS = {
     "destination leaderless": only_replica_killed,
     "destination leaderless in a transaction": only_replica_killed_in_a_transaction,
+    "destination without its follower": needed_follower_killed,
 }
+"""The incidents that ``topics.require_spare_replica`` rules out."""
+
+SPARE_FAULTS = {f"no spare replica, broker {node} killed": partial(killed_without_spares, node) for node in NODES}
+"""Those that take their place."""

@@ -106,12 +106,12 @@ class ForwardingCheck:
         records = ((int(number), record) for number, (_, record) in self._sent.items())
         return {number: record for number, record in records if number in numbers and record.key in SHARED_KEYS}
 
-    def take_passing_letters(self, topic=None):
-        """Return and forget the dead letters of all passing tenants, or of one."""
+    def take_passing_letters(self, *topics):
+        """Return and forget the dead letters of some passing tenants."""
         self._read_to_end()
-        letters = self._passing_letters
-        self._passing_letters = [letter for letter in letters if topic not in (None, letter.destination)]
-        return [letter for letter in letters if topic in (None, letter.destination)]
+        letters, chosen = self._passing_letters, set(topics)
+        self._passing_letters = [letter for letter in letters if letter.destination not in chosen]
+        return [letter for letter in letters if letter.destination in chosen]
 
     def judge(self):
         """Return the verdict on the copies since the last call, and the matches of changing subscriptions by event."""

@@ -171,12 +171,13 @@ class Report:
         pause: float = 0.0,
         standby: bool = False,
         forward: bool = False,
+        spares: bool = False,
     ) -> str:
         """Return the table as a Markdown page, with the command that reproduces it."""
         parts = "" if self.runs == 1 else f", in {self.runs} runs with `--resume`"
         options = {"brokers": self.brokers, "commit": commit, "shards": shards}
         given = [f"--{name} {value}" for name, value in options.items() if value not in (1, "driver")]
-        given += ["--policies"] * policies + ["--standby"] * standby + ["--forward"] * forward
+        given += ["--policies"] * policies + ["--standby"] * standby + ["--forward"] * forward + ["--spares"] * spares
         given += [f"--pause {pause:g}"] * bool(pause)
         arguments = " ".join([*given, f"--seed {seed}"])
         lines = [

@@ -1,7 +1,7 @@
 """Injects faults into a job under load and counts lost, duplicated and wrong notifications and stalls; all must be 0.
 
 Command: ``python -m tests.faults.run --faults 200 [--brokers 3] [--commit tasks] [--shards 2] [--policies]
-[--standby] [--forward] [--pause 0] [--seed 1] [--table FILE] [--resume FILE]``; ``make faults N=200``.
+[--standby] [--forward] [--spares] [--pause 0] [--seed 1] [--table FILE] [--resume FILE]``; ``make faults N=200``.
 
 The job runs on local[2] with two partitions, reaches one broker through a proxy, and keeps its state on a small disk.
 One writer continuously publishes events and changes a few dozen subscriptions. Faults are 0.1 to 1 s apart. After each
@@ -12,9 +12,10 @@ ratification reports a difference or an error, or checks nothing.
 
 With ``--brokers 3`` the job connects directly to a replicated cluster, the faults are those of
 `tests.faults.cluster_faults`, and an exit of the job is a failure too. ``--forward`` then adds the incidents of
-`tests.faults.destination_faults`.
+`tests.faults.destination_faults`. ``--spares`` sets ``topics.require_spare_replica``, and kills each broker under
+tenants that lack a spare replica; the other tenants may wait only for Kafka's failover.
 
-With ``--standby`` two instances run, and the faults are those of `tests.faults.takeover_faults`.
+With ``--standby`` two instances run. On one broker, the faults are then those of `tests.faults.takeover_faults`.
 
 ``--commit`` sets ``job.commit``. With ``alternating``, each job that takes over uses another mode than the one before.
 ``--policies`` adds subscriptions with alert policies of every kind, whose alerts are checked in the same way.
@@ -36,7 +37,7 @@ from benchmarks.support.command import run as run_command
 from benchmarks.support.results import require_file
 from tests.faults.cluster import started_cluster
 from tests.faults.cluster_faults import CLUSTER_FAULTS, ClusterWorld
-from tests.faults.destination_faults import DESTINATION_FAULTS
+from tests.faults.destination_faults import DESTINATION_FAULTS, OUTAGE_FAULTS, SPARE_FAULTS
 from tests.faults.disk import SmallDisk
 from tests.faults.faults import FAULTS, ProxiedWorld, exit_message
 from tests.faults.generator import Generator
@@ -196,11 +197,12 @@ def started_world(
     shards: int = 1,
     standby: bool = False,
     forward: bool = False,
+    spares: bool = False,
 ) -> Iterator[World]:
     """Start a cluster, or a single broker with a proxy for each instance, and the small disk for a single one."""
     if brokers > 1:
         with started_cluster(folder) as cluster:
-            yield ClusterWorld(cluster, folder, seed, commit, shards, forward)
+            yield ClusterWorld(cluster, folder, seed, commit, shards, forward, standby, spares)
     elif standby:
         with Proxy() as first, Proxy() as second, _proxied_broker(folder, first, second) as broker:
             yield StandbyWorld(broker.bootstrap_servers, (first, second), folder, seed, commit, shards, forward)
@@ -236,14 +238,16 @@ def run(
     pause: float = 0.0,
     standby: bool = False,
     forward: bool = False,
+    spares: bool = False,
 ) -> Report:
     """Run a trial with its own brokers, continuing the report ``before``, which gives their number.
 
     ``on_progress`` is called with the report after each fault.
     """
     before = before or Report()
+    modes = commit, shards, standby, forward, spares
     with (
-        started_world(folder, seed + before.faults.total(), before.brokers, commit, shards, standby, forward) as world,
+        started_world(folder, seed + before.faults.total(), before.brokers, *modes) as world,
         contextlib.closing(world),
     ):
         world.has_policies, world.pause = policies, pause
@@ -260,10 +264,11 @@ def main() -> int:
     cli.add_argument("--commit", choices=COMMITS, default="driver", help="who commits the notifications (driver)")
     cli.add_argument("--shards", type=count, default=1, help="number of shards of the index (1)")
     cli.add_argument("--policies", action="store_true", help="add subscriptions with alert policies")
-    cli.add_argument("--standby", action="store_true", help="run a standby too, and inject takeovers")
+    cli.add_argument("--standby", action="store_true", help="run a standby too; on one broker, inject takeovers")
     cli.add_argument("--forward", action="store_true", help="forward the records, and compare their bytes")
+    cli.add_argument("--spares", action="store_true", help="set topics.require_spare_replica")
     cli.add_argument("--pause", type=amount_or_none, default=0.0, help="seconds between rounds of the load (0)")
-    all_kinds = [*KINDS[1], *KINDS[3], *TAKEOVER_FAULTS, *DESTINATION_FAULTS]
+    all_kinds = [*KINDS[1], *KINDS[3], *TAKEOVER_FAULTS, *DESTINATION_FAULTS, *OUTAGE_FAULTS, *SPARE_FAULTS]
     cli.add_argument("--kinds", nargs="+", choices=all_kinds, help="fault kinds (all that the other options allow)")
     cli.add_argument("--minutes", type=amount, default=math.inf, help="time limit for new faults (none)")
     cli.add_argument("--table", type=Path, help="write the table to this Markdown file")
@@ -272,16 +277,19 @@ def main() -> int:
     for file in (options.table, options.resume):
         if file is not None:
             require_file(file)
-    if options.standby and options.brokers > 1:
-        raise TocsinError("--standby runs on one broker; leave out --brokers")
-    possible = sorted(TAKEOVER_FAULTS) if options.standby else KINDS[options.brokers]
+    if options.spares and not (options.forward and options.brokers > 1):
+        raise TocsinError("--spares needs --forward and --brokers 3")
+    possible = sorted(TAKEOVER_FAULTS) if options.standby and options.brokers == 1 else KINDS[options.brokers]
     if options.forward and options.brokers > 1:
-        possible = [*possible, *DESTINATION_FAULTS]
+        possible = [*possible, *DESTINATION_FAULTS, *(SPARE_FAULTS if options.spares else OUTAGE_FAULTS)]
     kinds = options.kinds or possible
     if others := [kind for kind in kinds if kind not in possible]:
-        if others[0] in DESTINATION_FAULTS:
-            raise TocsinError(f"{others[0]!r} needs --forward and --brokers 3")
-        option = "--standby" if options.standby else f"--brokers {options.brokers} and no --standby"
+        if others[0] in DESTINATION_FAULTS | OUTAGE_FAULTS | SPARE_FAULTS:
+            spares = ", with --spares" * (others[0] in SPARE_FAULTS) + ", without --spares" * (
+                others[0] in OUTAGE_FAULTS
+            )
+            raise TocsinError(f"{others[0]!r} needs --forward and --brokers 3{spares}")
+        option = f"--brokers {options.brokers} and {'' if options.standby else 'no '}--standby"
         raise TocsinError(f"{others[0]!r} cannot be injected with {option}; change either option")
     resumes = options.resume is not None and options.resume.exists()
     before = Report.load(options.resume) if resumes else Report(brokers=options.brokers)
@@ -289,6 +297,7 @@ def main() -> int:
         raise TocsinError(f"{options.resume} is from a run with --brokers {before.brokers}; pass that, or another file")
     printed = len(before.reasons)
     modes = options.commit, options.shards, options.policies, options.pause, options.standby, options.forward
+    modes = *modes, options.spares
 
     def on_progress(report: Report) -> None:
         nonlocal printed
