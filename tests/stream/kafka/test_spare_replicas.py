@@ -47,10 +47,11 @@ def test_a_topic_with_fewer_replicas_than_an_old_broker_needs_stops_no_other(mon
 
 
 @pytest.mark.exhaustive
-def test_on_a_cluster_topics_without_a_spare_are_named_once_and_a_dead_follower_is_found(tmp_path, monkeypatch):
+def test_on_a_cluster_topics_without_a_spare_are_named_once_and_a_dead_follower_stops_no_other(tmp_path, monkeypatch):
     monkeypatch.setattr(spare_replicas, "LIMITS_SECONDS", 0)
     with started_cluster(tmp_path) as cluster:
-        router, logged = Router(cluster.bootstrap_servers, "topics.replication_factor=3"), []
+        given = "topics.replication_factor=3", "topics.leader_wait_seconds=1"
+        router, logged = Router(cluster.bootstrap_servers, *given), []
         placed = {"one": [1], "pair": [1, 2], "three": [1, 2, 3]}
         new = [NewTopic(router.prefix + name, 1, replica_assignment=[own]) for name, own in placed.items()]
         for answer in router.admin.create_topics(new).values():
@@ -63,8 +64,12 @@ def test_on_a_cluster_topics_without_a_spare_are_named_once_and_a_dead_follower_
         descriptions = TopicDescriptions(clients.common(router.settings))
         descriptions.refresh(names)
         assert descriptions.find_silent(names, 30) == set()
-        cluster.brokers[2].kill()
+        with router.start():
+            assert router.forward(["pair", "three"], SENT) == {}
+            cluster.brokers[2].kill()
+            assert router.forward(["pair", "three"], SENT) == {"destination.unavailable": 1}
         assert descriptions.find_silent(names, 5) == {2}
+        assert router.read("three") == SENT * 2
 
         wait_for(lambda: descriptions.refresh(names) or descriptions.known[names[1]].absent == {2}, 120)
         assert [descriptions.known[name].lacks_spare for name in names] == [True, True, False]
