@@ -46,6 +46,9 @@ from tocsin.stream.workers.task_progress import TaskProgress
 RECORDS_AT_ONCE, BYTES_AT_ONCE = 125_000, 2**23
 """Spark's batches are joined up to these sizes, because each batch makes its templates anew."""
 
+LETTERS_AT_ONCE = 10_000
+"""Records are decoded alone in groups of this size. A dead letter can be much larger than its record."""
+
 
 class IndexTask(msgspec.Struct, frozen=True):
     """The parameters of the indexing tasks of one micro-batch.
@@ -313,13 +316,17 @@ def _read_batch(
     changes.batches.append(batch)
     changes.atomic = changes.atomic or bool(BatchHeaders(batch).values_of(ATOMIC_HEADER))
     changes.partition = int(batch.column("partition").to_numpy().max(initial=changes.partition))
-    loader = Loader(engine_named(task.engine), task.decoding.limits, accepts=partial(_can_bind, task))
+    loader = Loader(
+        engine_named(task.engine), task.decoding.limits, accepts=partial(_can_bind, task), advance=progress.advance
+    )
     if task.decoding.format == "json" and loader.is_worthwhile(batch.num_rows):
         bound, left = bind_batch(loader, task.placing, batch)
         changes.bound += bound
         progress.count_record(batch.num_rows - len(left))
         batch = batch.take(left)
-    yield from _letter_rows(task, _decode_alone(task, batch, changes, progress), changes.counts)
+    for start in range(0, batch.num_rows, LETTERS_AT_ONCE):
+        letters = _decode_alone(task, batch.slice(start, LETTERS_AT_ONCE), changes, progress)
+        yield from _letter_rows(task, letters, changes.counts)
 
 
 def _can_bind(task: IndexTask, subscription: Subscription) -> bool:

@@ -85,12 +85,15 @@ class Loader:
     accepts
         The caller's own checks. They see one row of a template for each topic, so they must not depend on any other
         plain value at a site.
+    advance
+        Called before each attempt at a template.
     """
 
     engine: Engine
     limits: Limits
     lints: bool = False
     accepts: Callable[[Subscription], bool] = lambda _: True
+    advance: Callable[[], None] = lambda: None
 
     def is_worthwhile(self, count: int) -> bool:
         """Return whether any of this many records could be bound."""
@@ -110,6 +113,7 @@ class Loader:
                 family, attempt = pending.pop()
                 if len(family.rows) < MIN_ROWS * 2**attempt or attempt == MAX_SAMPLES:
                     continue
+                self.advance()
                 try:
                     yield from self._bind_family(family, attempt, pending, ids, records)
                 except Exception as error:  # a bug must not stop the load, and the single route names its record

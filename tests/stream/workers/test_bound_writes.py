@@ -1,6 +1,7 @@
 """An indexing task gives the same results whether it loads its records in columns or decodes each alone."""
 
 import random
+from itertools import pairwise
 
 import msgspec
 import numpy as np
@@ -12,7 +13,7 @@ from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.segments.segment import Segment
 from tocsin.index.updates.loading import loader
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
-from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats import rows, spool
 from tocsin.stream.kafka.formats.entries import encode_entry, write_entry
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.workers import indexer
@@ -84,3 +85,16 @@ def test_columns_of_writes_are_encoded_like_single_entries():
     single = [msgspec.structs.replace(write_entry(*one[:3]), record=one[3], digest=one[4]) for one in writes]
     encoded = encode_writes(*map(np.array, positions), ByteRows.of(bodies), np.array(digests))
     assert encoded.to_list() == list(map(encode_entry, single))
+
+
+def test_a_joined_batch_reports_each_template_and_bounds_its_dead_letters(tmp_path, monkeypatch):
+    steps = []
+    monkeypatch.setattr(indexer, "LETTERS_AT_ONCE", 7)
+    monkeypatch.setattr(indexer.TaskProgress, "advance", lambda *_: steps.append("step"))
+    monkeypatch.setattr(loader, "trace", lambda *given, trace=loader.trace: steps.append("template") or trace(*given))
+    shapes = [(b"s%d" % n, {"filter": f"a{n % 3} = 'x{n}'"}) for n in range(120)]
+    output = list(indexer.index_records(absorb_task(tmp_path), iter([records(*shapes, *[(b"bad", b"{")] * 20)])))
+    assert steps.count("template") >= 3
+    assert ("template", "template") not in pairwise(steps)
+    letters = [len(rows.values_of([batch], rows.DEAD_LETTER)) for batch in spool.expand(iter(output))]
+    assert [count for count in letters if count] == [7, 7, 6]
