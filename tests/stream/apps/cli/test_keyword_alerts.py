@@ -5,11 +5,13 @@ import re
 import shlex
 import socket
 import sys
+from datetime import UTC, datetime
 from pathlib import Path
 from unittest import mock
 
 import pytest
 
+import tocsin
 from tests.contract.support import opened, rows
 from tests.support.stream.console import in_process
 from tocsin.index.engines.registry import engine_named
@@ -81,6 +83,23 @@ def test_the_feeds_page_leads_to_the_alerts_that_it_shows(topics, engine):
     assert json.loads(events[0]) == json.loads(blocks(FEEDS, "json")[0])
 
 
+def test_the_policy_on_the_feeds_page_alerts_once_however_often_the_feed_is_polled(topics):
+    Path("news.xml").write_text(blocks(FEEDS, "xml")[0])
+    subscribe, poll = blocks(FEEDS, "sh")[2].splitlines()
+    for line in (subscribe, poll, poll):
+        run(line)
+    [(name, record)] = topics("subscriptions")
+    assert json.loads(record)["alert"] == {"per": ["id"], "cooldown": "forever"}
+    matcher = tocsin.Matcher()
+    matcher.add(name, **json.loads(record))
+    assert list(map(len, matcher.notify([value for _, value in topics("events")], [datetime.now(UTC)] * 4))) == [
+        1,
+        1,
+        0,
+        0,
+    ]
+
+
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "iso-8859-1"])
 def test_atom_entries_become_events_of_plain_text(topics, fresh, encoding):
     result = publish(ATOM.replace("ENCODING", encoding.removesuffix("-sig")), encoding=encoding)
@@ -92,6 +111,7 @@ def test_atom_entries_become_events_of_plain_text(topics, fresh, encoding):
             "title": "a <b> tag",
             "text": "a <b> tag\nSnow & ice\none two three",
             "author": "Desk",
+            "authors": ["Desk"],
             "published": "2026-01-02T04:04:05Z",
         },
         {"feed": "Café", "text": "Only content"},
@@ -106,9 +126,9 @@ def test_a_feed_on_stdin_may_start_with_blank_lines(topics):
 @pytest.mark.parametrize(
     ("document", "message"),
     [
-        ("\n" + rss("<title>ok</title>", "<title>x</b>"), "not well-formed XML: mismatched tag at line 3, column 47"),
-        (rss("<title>ok</title>")[:-12], "not well-formed XML: unclosed token at line 3, column 1"),
-        (rss("<title>Café</title>"), "not in the encoding that it declares"),
+        ("\n" + rss("<title>ok</title>", "<title>x</b>"), "line 3 has </item> where <title> is open"),
+        (rss("<title>ok</title>")[:-12], "cut off: it ends inside <channel> at line 3"),
+        (rss("<title>Íîâîñòè</title>"), "not in the encoding that it declares"),
         ("<!DOCTYPE html><html><p>News<br></html>", "not an RSS or Atom feed"),
         ("<?xml version='1.0'?><urlset/>", "not an RSS or Atom feed"),
     ],

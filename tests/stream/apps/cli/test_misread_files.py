@@ -173,5 +173,4 @@ def test_a_date_that_cannot_be_read_is_omitted_with_one_warning(date, cause, cap
 
 def test_a_feed_with_an_odd_start_is_not_taken_for_json():
     assert read(feed("").replace("<?xml", "<?php"))[0]["title"] == "Ferry"
-    with pytest.raises(TocsinError, match=r"XML"):
-        read(f"Warning: headers were already sent\n{feed('')}", "news.rss")
+    assert read(f"Warning: headers were already sent\n{feed('')}", "news.rss")[0]["title"] == "Ferry"
