@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 
 from tocsin.index.tools.explain.change_events import describe_absent_field, describe_encoded_decimal
+from tocsin.index.tools.explain.text_hints import describe_keyword_miss, describe_pattern_miss
 from tocsin.index.tools.explain.units import describe_text_order, describe_wrong_unit
 from tocsin.schemas.expression import (
     FIELDS,
@@ -19,19 +20,20 @@ from tocsin.schemas.expression import (
     Expression,
     In,
     IsObject,
+    Keywords,
     Leaf,
     Matches,
+    Near,
     NotIn,
     Range,
     Within,
 )
 from tocsin.schemas.filters.leaf_printer import format_attribute
-from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.functions.structure import element_events, fields_at, is_array, items_of, parents_of
 from tocsin.schemas.predicates import chains_of, inputs_of
 from tocsin.schemas.records import Document, Event
 from tocsin.schemas.semantics.logic.flat_tree import flat_tree, is_leaf
-from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_values
+from tocsin.schemas.semantics.reference.oracle import leaf_holds
 
 _TYPED_FORMS: Final = (
     ("DataType", "StringValue"),
@@ -63,7 +65,9 @@ def find_hint(leaf: Leaf, event: Event) -> str | None:
             if hint := _other_record_part(name, event):
                 return hint
     if isinstance(leaf, Matches):
-        return _line_break(leaf, event)
+        return describe_pattern_miss(leaf, event)
+    if isinstance(leaf, Keywords | Near):
+        return describe_keyword_miss(leaf, event)
     if isinstance(leaf.attribute, str) and _misses_content(leaf, event):
         if hint := _json_text(leaf.attribute, event.attributes.get(leaf.attribute, ())):
             return hint
@@ -177,14 +181,3 @@ def _decoded(item: Any) -> Any:
         return msgspec.json.decode(item)
     except (msgspec.DecodeError, RecursionError):
         return None
-
-
-def _line_break(leaf: Matches, event: Event) -> str | None:
-    texts = [value for value, _ in leaf_values(event, leaf.attribute) if isinstance(value, str) and "\n" in value]
-    if not texts or leaf_holds(leaf, event):
-        return None
-    if any(full_match(f"(?s){leaf.pattern}", text) for text in texts):
-        return "a line break stops the pattern, because . does not match one; start the pattern with (?s)"
-    if any(full_match(leaf.pattern, line) for text in texts for line in text.splitlines()):
-        return "the pattern matches one line, but must match the whole value with its line breaks; use (?s).* around it"
-    return None
