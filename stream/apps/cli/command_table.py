@@ -38,6 +38,7 @@ from tocsin.stream.apps.cli.serve import serve
 from tocsin.stream.apps.cli.settings import settings
 from tocsin.stream.apps.cli.status import status
 from tocsin.stream.apps.cli.support.exit import CommandGroup
+from tocsin.stream.apps.cli.support.flags import Group
 from tocsin.stream.apps.cli.support.options import ConfigOption, SetOption
 from tocsin.stream.apps.cli.support.values import Command
 from tocsin.stream.apps.cli.topics import topics
@@ -165,7 +166,7 @@ _add(
 )
 _add(verify, INSPECT_PANEL, "tocsin verify", "tocsin verify flights.jsonl --sample 200 --seconds 60")
 
-subscriptions = typer.Typer(no_args_is_help=True)
+subscriptions = typer.Typer(cls=Group, no_args_is_help=True)
 app.add_typer(
     subscriptions,
     name="subscriptions",
@@ -186,7 +187,7 @@ _add(subscriptions_top, INSPECT_PANEL, "tocsin subscriptions top --limit 10", na
 _add(subscriptions_pause, MAINTAIN_PANEL, "tocsin subscriptions pause late-jfk", name="pause", to=subscriptions)
 _add(subscriptions_resume, MAINTAIN_PANEL, "tocsin subscriptions resume late-jfk", name="resume", to=subscriptions)
 
-alerts = typer.Typer(no_args_is_help=True)
+alerts = typer.Typer(cls=Group, no_args_is_help=True)
 app.add_typer(
     alerts,
     name="alerts",
@@ -204,7 +205,7 @@ _add(
 )
 _add(alerts_reset, MAINTAIN_PANEL, "tocsin alerts reset --yes", name="reset", to=alerts)
 
-rules = typer.Typer(no_args_is_help=True)
+rules = typer.Typer(cls=Group, no_args_is_help=True)
 app.add_typer(
     rules,
     name="rules",
@@ -217,7 +218,7 @@ _add(rules_diff, INSPECT_PANEL, "tocsin rules diff rules/ --prefix ops/", name="
 _add(rules_apply, CLIENT_PANEL, "tocsin rules apply rules/ --prefix ops/", name="apply", to=rules)
 _add(rules_schema, INSPECT_PANEL, "tocsin rules schema > rules.schema.json", name="schema", to=rules)
 
-terms = typer.Typer(no_args_is_help=True)
+terms = typer.Typer(cls=Group, no_args_is_help=True)
 app.add_typer(
     terms,
     name="terms",
@@ -234,7 +235,7 @@ _add(
     to=terms,
 )
 
-convert = typer.Typer(no_args_is_help=True)
+convert = typer.Typer(cls=Group, no_args_is_help=True)
 app.add_typer(
     convert,
     name="convert",
@@ -251,7 +252,7 @@ _add(
     to=convert,
 )
 
-index = typer.Typer(no_args_is_help=True)
+index = typer.Typer(cls=Group, no_args_is_help=True)
 app.add_typer(
     index,
     name="index",

@@ -14,6 +14,7 @@ from typer.core import TyperGroup
 from typer.exceptions import TyperException
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.apps.cli.support.flags import PlainFlags
 from tocsin.stream.apps.cli.support.options import UsageError, print_message
 from tocsin.stream.apps.cli.support.streams import discard_output, flush_stdout
 from tocsin.stream.apps.cli.support.unknown_options import suggesting_settings
@@ -23,7 +24,7 @@ LIKE_GREP = ("check",)
 """Commands that, like grep, exit with 1 for "no match" and therefore with 2 on failure."""
 
 
-class CommandGroup(TyperGroup):
+class CommandGroup(PlainFlags, TyperGroup):
     """The command group. Runs argument parsing, help output and every command under `exit_on_error`."""
 
     def make_context(self, info_name: str | None, args: list[str], parent: Any = None, **extra: Any) -> Any:

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any
 import typer
 from typer.core import TyperCommand
 
+from tocsin.stream.apps.cli.support.flags import PlainFlags
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -16,7 +18,7 @@ WHOLE_NUMBER = "is not an integer; expected a value like 10"
 TIME = "is not a valid time; expected a value like 2026-05-01T08:00:00Z, or 2026-05-01 for midnight UTC"
 
 
-class Command(TyperCommand):
+class Command(PlainFlags, TyperCommand):
     """A command that rejects NaN and infinity and replaces Typer's messages for invalid numbers."""
 
     def make_context(self, info_name: str | None, args: list[str], parent: Any = None, **extra: Any) -> Any:
