@@ -248,7 +248,7 @@ class Keywords(_Node, frozen=True, tag="keywords"):
 
     Exactly one of ``all`` and ``any`` is given; ``weights``, if given, has one entry per keyword. Scores like `In` over
     the words. A keyword of several words is a phrase, which must occur within one value. With ``prefix``, the last word
-    of each keyword is the beginning of a word.
+    of each keyword is the beginning of a word. A keyword such as ``#art`` is sought among the strings' tags.
     """
 
     traits: ClassVar[Traits] = Traits(is_monotone=True, scores_values=True)

@@ -8,6 +8,7 @@ from tocsin.schemas.expression import Attribute, Derive, Keywords, Near
 from tocsin.schemas.functions import texts, words
 from tocsin.schemas.functions.phrases import Phrase
 from tocsin.schemas.functions.stems import STEM, stem
+from tocsin.schemas.functions.tags import as_tag, find_tags
 from tocsin.schemas.functions.word_parts import divide_as_prefix, divide_with_gaps
 
 
@@ -26,6 +27,8 @@ class Analysis(NamedTuple):
         Whether words keep their signs, as in ``c++``.
     language
         The language of the stems, or None.
+    tags
+        Whether the words are the text's tags, such as ``#art``.
     """
 
     source: Attribute
@@ -33,6 +36,7 @@ class Analysis(NamedTuple):
     is_whole: bool
     signs: bool
     language: str | None
+    tags: bool = False
 
     @classmethod
     def of(cls, leaf: Keywords | Near) -> Analysis:
@@ -43,20 +47,26 @@ class Analysis(NamedTuple):
         return cls(source, leaf.ignore_accents, isinstance(leaf, Keywords) and texts.analyser() == "whole", False, None)
 
     def for_keyword(self, keyword: str) -> Analysis:
-        """Return the analysis with signs if the keyword has one. Other keywords ignore signs: ``c`` finds ``c++``."""
-        if keyword.isalnum() or self.is_whole or not words.has_signs(self._bare(keyword)):
+        """Return the analysis for a tag, or for a keyword with a sign. Others ignore signs: ``c`` finds ``c++``."""
+        if keyword.isalnum() or self.is_whole:
             return self
-        return self._replace(signs=True)
+        if as_tag(keyword) is not None:
+            return self._replace(tags=True, language=None)
+        return self._replace(signs=True) if words.has_signs(self._bare(keyword)) else self
 
     def split(self, text: str) -> Phrase:
         """Return the words of an event's string."""
         if self.is_whole:
             return Phrase(tuple(texts.split_words(self._bare(text), "whole")))
+        if self.tags:
+            return Phrase(tuple(find_tags(self._bare(text))))
         return self._phrase(words.split_with_gaps(self._bare(text), self.signs))
 
     def keyword(self, text: str, prefix: bool) -> Keyword:
         """Return a keyword with this analysis. If it has no word, it gets one that no text has."""
         bare = self._bare(text)
+        if self.tags:
+            return Keyword(Phrase((as_tag(bare) or texts.NO_WORD,)), self)
         found = texts.split_words(bare, "whole") if self.is_whole else words.undivided(bare, self.signs)
         if self.is_whole or not found:
             return Keyword(Phrase(tuple(found) or (texts.NO_WORD,)), self)
@@ -67,6 +77,8 @@ class Analysis(NamedTuple):
     @property
     def words_attribute(self) -> Derive:
         """The derived attribute whose values are the words."""
+        if self.tags:
+            return self._derive("~tags")
         return self._derive("~whole" if self.is_whole else "~signed_words" if self.signs else "~words")
 
     @property

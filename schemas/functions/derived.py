@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import COUNT, FIELDS
-from tocsin.schemas.functions import arithmetic, stems, texts, words
+from tocsin.schemas.functions import arithmetic, stems, tags, texts, words
 from tocsin.schemas.functions.addresses import address_key
 from tocsin.schemas.functions.instants import (
     find_zone,
@@ -346,6 +346,7 @@ FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
         "~gapless": _textual("~gapless", lambda joined: joined.replace(2 * words.SEPARATOR, words.SEPARATOR)),
         "~words": _words("~words", signs=False),
         "~signed_words": _words("~signed_words", signs=True),
+        "~tags": Function(str, "~tags", _no_args, lambda text, args: tuple(dict.fromkeys(tags.find_tags(str(text))))),
         "~stem": Function(str, "~stem", _one_language, _stem),
         "~phrases": Function(str, "~phrases", _one_number, _phrases),
     }

@@ -9,6 +9,7 @@ import re2
 
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions import words
+from tocsin.schemas.functions.tags import as_tag, find_tags
 
 ANALYSERS: Final = ("words", "whole")
 """The tokenisers: ``words`` splits a string into words, and ``whole`` keeps it as a single token."""
@@ -94,17 +95,39 @@ def keyword_words(keyword: str, ignore_accents: bool = False) -> tuple[str, ...]
 def keyword_problem(keyword: str, analyser: str | None = None) -> str | None:
     """Return why a keyword is invalid, with the remedy, or None if it is valid.
 
-    Other signs than those of a word are rejected at either end: dropping them would make ``#tag`` match every ``tag``.
+    Other signs than those of a word or a tag are rejected at either end: without it, ``5%`` would match every ``5``.
     """
     found = split_words(keyword, analyser)
     if not found:
-        return "has no word; a word must contain a letter or a digit"
+        return 'has no word; a word must contain a letter or a digit, so search for an emoji or a sign with "contains"'
     if (analyser or _Default.analyser) == "whole" or found == [keyword.lower()] or words.is_bounded_by_words(keyword):
         return None
+    if as_tag(keyword) is not None:
+        return None
     bare = " ".join(words.undivided(keyword, signs=True))
+    if pieces := _keywords_with_tag(keyword):
+        if len(pieces) > 1:
+            return f"begins with a tag, which cannot be part of a phrase; write: has all {pieces!r:.120}"
+        bare = pieces[0]
     if keyword.endswith("*"):
         return f"ends with a wildcard; to search for the beginning of a word, write: has prefix {bare!r:.60}"
     return f'does not begin and end with a word; write {bare!r:.60}, or search for the exact text with "contains"'
+
+
+def proximity_problem(keyword: str) -> str | None:
+    """Return why a keyword of a proximity predicate is invalid, with the remedy, or None if it is valid."""
+    if keyword.isalnum() or words.is_bounded_by_words(keyword) or not _keywords_with_tag(keyword):
+        return keyword_problem(keyword, "words")
+    bare = " ".join(words.undivided(keyword, signs=True))
+    return f'is a tag, but proximity compares words; write {bare!r:.60} here, and require the tag with another "has"'
+
+
+def _keywords_with_tag(text: str) -> tuple[str, ...]:
+    """Return a keyword for each piece of a text between spaces, if the first piece is a tag."""
+    pieces = [piece for piece in text.split() if any(map(str.isalnum, piece))]
+    if not pieces or not find_tags(pieces[0]):
+        return ()
+    return tuple(max(find_tags(one), key=len, default="") or " ".join(words.undivided(one, True)) for one in pieces)
 
 
 def prefix_bounds(text: str) -> tuple[str, str | None]:

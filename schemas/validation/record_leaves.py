@@ -18,7 +18,7 @@ from tocsin.schemas.expression import (
     Near,
     RecordLeaf,
 )
-from tocsin.schemas.functions.texts import keyword_problem
+from tocsin.schemas.functions.texts import proximity_problem
 from tocsin.schemas.limits import Limits, format_number
 from tocsin.schemas.predicates import inputs_of
 from tocsin.schemas.traits import Reads
@@ -61,7 +61,7 @@ def _check_near(leaf: Near, limits: Limits) -> None:
     for path, keywords in ((".first", leaf.first), (".second", leaf.second)):
         check_list(keywords, limits, path, "word", 'split it into several predicates joined by "or"')
         for index, keyword in enumerate(keywords):
-            if (problem := keyword_problem(keyword, "words")) is not None:
+            if (problem := proximity_problem(keyword)) is not None:
                 raise ValidationError("keywords.token", f"{keyword!r:.60} {problem}", f"{path}[{index}]")
     if type(leaf.distance) is not int or not 0 <= leaf.distance <= MAX_DISTANCE:
         raise ValidationError(

@@ -141,6 +141,7 @@ FOR_EVERY_ENGINE = (
     "t has all ('a+', 'アイ'^2)",
     "t has 'l''a' and u has '.b'",
     "t has 'イ アイ'",
+    "t has all ('#ab', 'b')",
     "stem(t, 'english') has all ('ab', 'abs')",
 )
 MODES = (("all", None), ("all", None), ("relaxed", None), ("threshold", 0.3), ("threshold", 0.8))
@@ -309,6 +310,7 @@ def test_a_long_list_of_phrases_and_a_long_phrase():
 def test_the_other_engines_agree_or_reject(name):
     engine = (CLASSIC | RANKED | KEYWORDS)[name]()
     population, events = random_case(2, 50)
+    events += [Event({"t": (text,)}) for text in ("#AB b", "ab #b")]
     accepted, codes = [], set()
     for made in [*population, *map(subscription, FOR_EVERY_ENGINE)]:
         try:

@@ -77,6 +77,7 @@ PREDICATES = (
     *("t has '<word>'", "t has all ('<word>', '<word>', '<phrase>')", "t has any ('<word>', '<word>')"),
     *("t has none ('<word>', '<word>')", "t has '<phrase>'", "t has any ('<phrase>'^<float>, '<word>'^<high>)"),
     *("t has all ('<word>'^<float>, '<word>'^<high>)", "t has all ('<word>', '<phrase>')^<float>"),
+    *("t has '#<word>'", "t has any ('@<word>'^<float>, '<word>')", "t has all prefix ('#<word>', '<phrase>')"),
     *("t has prefix '<word>'", "t has any prefix ('<word>', '<phrase>')", "t has '<word>' ignore accents"),
     *("stem(t, 'english') has all ('<word>', '<word>')", "t has '<word>' within <low> words of '<word>'"),
     *("t contains '<word>'", "t contains '<phrase>' ignore case", "a starts with '<word>'", "a like '<word>%'"),
@@ -121,7 +122,7 @@ class Families:
 
     def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
-        self._texts, self._numbers = list(_WORDS), [0.0]
+        self._texts, self._numbers = [*_WORDS, "#red #Green #fox", "@red @dog #sea"], [0.0]
 
     def draw_family(self, count: int) -> list[bytes]:
         """Return records that would have one shape if all of their values were plain."""

@@ -75,6 +75,7 @@ GLOBS = (
 )
 WORDS = ("spark", "Spark", "KAFKA", "a", "b", "1.2", "straße", "STRASSE", "\u00e9", "8080")
 WORDS += ("sparks", "l'\u00e9", "Kafka's", "A+", ".b", "b:a", "KAFK\u0130", "a\uc744", "개발", "개발자를")
+WORDS += ("#Spark", "@a", "#a-b")
 SMALL_NUMBERS = (-1, 0, 1, 1.0, 2, 2.5, 3, 4, 8, 2026)
 RICH_NUMBERS = (*SMALL_NUMBERS, -7, -0.0, 0.1, 2**53 + 1, 2**63 - 1, -(2**63), 1e308, 5e-324)
 RICH_WEIGHTS = (0.0, 1.0, 1.0, 0.5, 2.0, 0.1, 3.0, 2.0**-22, 3 * 2.0**-21)

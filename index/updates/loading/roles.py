@@ -26,7 +26,7 @@ from tocsin.schemas.filters.operands import with_zone
 from tocsin.schemas.functions.addresses import address_key
 from tocsin.schemas.functions.analysis import Analysis
 from tocsin.schemas.functions.instants import END_OF_1970, parse_instant
-from tocsin.schemas.functions.texts import keyword_problem, prefix_bounds
+from tocsin.schemas.functions.texts import keyword_problem, prefix_bounds, proximity_problem
 from tocsin.schemas.functions.words import SEPARATOR
 from tocsin.schemas.semantics.logic.keyword_reduction import phrase_test
 from tocsin.schemas.validation.output_topic import check_topic_name
@@ -184,7 +184,7 @@ def _is_topic_name(text: str) -> bool:
 
 
 def _is_near_keyword(text: str) -> bool:
-    return len(text) <= _MAX_NEAR_CHARACTERS and _is_plain_text(text) and keyword_problem(text, "words") is None
+    return len(text) <= _MAX_NEAR_CHARACTERS and _is_plain_text(text) and proximity_problem(text) is None
 
 
 VALUE: Final = Role(_classify_values, relate=_are_distinct)

@@ -226,7 +226,7 @@ _RESULTS: Final[dict[str, Callable[[Args, StringDomain], ResultDomain]]] = {
     **dict.fromkeys(("minute", "second"), _integers(0, 59)),
     "~fold": lambda args, source: StringDomain((fold,)),
     **dict.fromkeys(("words", "~words", "~signed_words"), lambda args, source: StringDomain((_lower_ascii,))),
-    **dict.fromkeys(("unaccent", "~whole", "~joined", "~signed_joined"), lambda args, source: StringDomain()),
+    **dict.fromkeys(("unaccent", "~whole", "~joined", "~signed_joined", "~tags"), lambda args, source: StringDomain()),
     **dict.fromkeys(
         ("stem", "~stem", "~phrases", "~gapless", "~undivided_joined"), lambda args, source: StringDomain()
     ),

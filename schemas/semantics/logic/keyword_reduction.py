@@ -4,6 +4,9 @@ A word becomes a value of an ``in`` over the attribute's words, and a word prefi
 becomes a substring of the words joined by separators, so the work for an event does not depend on the lengths of the
 phrases. A phrase with a gap between Katakana becomes a pattern, because the text may close the gap. Ranges, substrings
 and patterns do not score, so each is ANDed with an ``in`` that carries its weight.
+
+A tag becomes a value of the attribute's tags. No kernel finds those, so it is ANDed with a search for its sign: the
+engine then finds the tags only of the events that have the sign.
 """
 
 from __future__ import annotations
@@ -16,6 +19,10 @@ from tocsin.schemas.expression import And, Contains, Derive, Expression, In, Key
 from tocsin.schemas.functions.analysis import Analysis, Form, Keyword, distinct_keywords
 from tocsin.schemas.functions.phrases import Phrase
 from tocsin.schemas.functions.words import SEPARATOR
+from tocsin.schemas.semantics.logic.flat_tree import conjuncts
+
+_SIGN_FORMS = {"#": "#\uff03\ufe5f", "@": "@\uff20\ufe6b", "$": "$\uff04\ufe69"}
+"""The characters that are normalised to each sign of a tag."""
 
 
 class Part(NamedTuple):
@@ -42,7 +49,9 @@ def keyword_parts(leaf: Keywords) -> list[Part]:
     single: dict[Analysis, dict[str, float]] = {}
     others: list[Part] = []
     for keyword, weight in distinct_keywords(leaf).items():
-        if len(keyword.phrase.words) > 1 or leaf.prefix:
+        if keyword.analysis.tags:
+            others.append(_tag(keyword, leaf.prefix, weight))
+        elif len(keyword.phrase.words) > 1 or leaf.prefix:
             others.append(_weighted(keyword, leaf.prefix, weight))
         else:
             single.setdefault(keyword.analysis, {})[keyword.phrase.words[0]] = weight
@@ -87,6 +96,17 @@ def _weighted(keyword: Keyword, prefix: bool, weight: float) -> Part:
     if keyword.longer_forms:
         test = Or((test, *(_form_test(form, keyword.analysis) for form in keyword.longer_forms)))
     return Part(test, And((test, In(weight_carrier(keyword.analysis), ("",), (weight,)))))
+
+
+def _tag(keyword: Keyword, prefix: bool, weight: float) -> Part:
+    """Return the part for a tag, or for the beginning of one."""
+    (tag,), analysis = keyword.phrase.words, keyword.analysis
+    sign = Or(tuple(Contains(analysis.source, form) for form in _SIGN_FORMS.get(tag[0], "")))
+    if prefix:
+        test, scored = _weighted(keyword, prefix, weight)
+    else:
+        test = scored = In(analysis.words_attribute, (tag,), (weight,))
+    return Part(And((sign, test)), And((sign, *conjuncts(scored))))
 
 
 def _form_test(form: Form, analysis: Analysis) -> Expression:

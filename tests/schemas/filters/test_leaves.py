@@ -249,7 +249,7 @@ INVALID: list[tuple[str, str, str, str]] = [
     ("text has spark", "filter.syntax", "1:10", "single quotes"),
     ("text has all 'spark'", "filter.syntax", "1:14", "as in all ('spark')"),
     ("text has any ()", "value.empty_list", "1:15", "at least one"),
-    ("text has any ('x', '#go')", "keywords.token", "1:20", "#go"),
+    ("text has any ('x', '%go')", "keywords.token", "1:20", "%go"),
     ("text has all ('x'^2, 'x'^3)", "weights.conflict", "1:26", "twice"),
     ("a > time 'noon'", "range.time", "1:10", "'noon' is not a valid time"),
     ("a = time 5", "filter.syntax", "1:5", "put a time in single quotes"),

@@ -71,7 +71,7 @@ def test_every_function_accepts_any_value_and_returns_valid_values(data: st.Data
     if function in EXACT:
         args = (data.draw(numbers().filter(bool)),)
     results = derived_values(function, args, value)
-    assert len(results) <= 1 or function in ("words", "~words", "~signed_words", "stem", "~phrases")
+    assert len(results) <= 1 or function in ("words", "~words", "~signed_words", "stem", "~phrases", "~tags")
     assert results == () or (
         FUNCTIONS[function].takes in (object, str if isinstance(value, str) else float) and not isinstance(value, bool)
     )

@@ -105,7 +105,7 @@ def test_valid_keywords(keyword):
 
 @pytest.mark.parametrize(
     ("keyword", "remedy"),
-    [("100%", '"contains"'), ("#tag", "write 'tag'"), ("Flood*", "has prefix 'flood'"), ("--", "a letter or a digit")],
+    [("100%", '"contains"'), ("-tag", "write 'tag'"), ("Flood*", "has prefix 'flood'"), ("--", "a letter or a digit")],
 )
 def test_a_keyword_that_would_lose_a_sign_is_rejected(keyword, remedy):
     assert remedy in keyword_problem(keyword)
