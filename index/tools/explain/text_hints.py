@@ -113,8 +113,9 @@ def _subdomain(leaf: Keywords, source: Attribute, texts: Sequence[str]) -> str |
     words = dict.fromkeys(word for text in texts for word in undivided(text))
     for word in (word for word in words if word.endswith(endings)):
         if ending := next((one for one in endings if word.endswith(one) and one[1:] not in words), None):
+            name = f"words({format_attribute(source)})"
             return (
-                f"dots join, so {word!r:.80} is one word; to find subdomains too, add: or "
-                f"words({format_attribute(source)}) ends with {format_value(ending)}"
+                f"dots join, so {word!r:.80} is one word; to find subdomains too, write: "
+                f"{name} = {format_value(ending[1:])} or {name} ends with {format_value(ending)}"
             )
     return None

@@ -72,4 +72,5 @@ def test_a_sound_filter_gets_no_hint(text, value):
 def test_the_remedies_work():
     assert outcome("t matches '(?s).*(?:(?i)sponsored|giveaway).*'", "A Sponsored\npost")[0]
     assert outcome(r"t matches '(?s).*(?:^|$|\PL)реклама(?:^|$|\PL).*'", "Это реклама")[0]
-    assert outcome("t has 'example.org' or words(t) ends with '.example.org'", "www.example.org")[0]
+    remedy = outcome("t has 'example.org'", "www.example.org")[1].partition("write: ")[2]
+    assert [outcome(one, "www.example.org")[0] for one in remedy.split(" or ")] == [False, True]

@@ -91,9 +91,12 @@ def _find_items(root: Element) -> Iterator[tuple[Element, str]]:
 
 def _media_elements(item: Element) -> Iterator[Element]:
     """Yield the elements of Media RSS, which describe the item's photographs and videos, at any depth."""
-    for child in item:
-        if child.tag.startswith("media:"):
-            yield from (element for element in child.iter() if element.tag.startswith("media:"))
+    pending = list(reversed(item))
+    while pending:
+        if (element := pending.pop()).tag in ("media:group", "media:content", "media:thumbnail"):
+            pending += reversed(element)
+        elif element.tag.startswith("media:"):
+            yield element
 
 
 def _children(elements: Iterable[Element], names: Collection[str]) -> Iterator[Element]:
