@@ -239,3 +239,14 @@ def test_repetitive_text_takes_linear_time(read, piece):
     start = time.process_time()
     assert len(read(rss(item))[0]) == 1
     assert time.process_time() - start < 5
+
+
+def test_a_missing_quote_hides_no_item(read):
+    events, warnings = read(rss("<title>A</title><enclosure url='/a/>", "<title>B</title><enclosure url='/>"))
+    assert ([event["title"] for event in events], "'<'" in warnings) == (["A", "B"], True)
+
+
+@pytest.mark.parametrize("middle", ["<b\nclass='x'>o</b\n>", "<!--\n-->o", "<?php echo $a->b ?>o"])
+def test_markup_adds_nothing_to_a_word(read, middle):
+    events, warnings = read(rss(f"<description>St{middle}rm</description>", "<title>R&D</title>"))
+    assert (events[0]["text"], f"line {1 + middle.count(chr(10))}:" in warnings) == ("Storm", True)

@@ -24,12 +24,15 @@ _ROOTS: Final = ("rss", "feed", "rdf")
 _STRUCTURE: Final = (*_ROOTS, "channel", "item", "entry")
 
 _NAME: Final = r"[^\W\d][\w.:-]*+"
-_VALUE: Final = r""" "[^"]*+" | '[^']*+' | (?:[^\s<>"'/]|/(?!>))++ """
+_VALUE: Final = r""" "(?:[^"<]++|<(?!/))*+" | '(?:[^'<]++|<(?!/))*+' | (?:[^\s<>"'/]|/(?!>))++ """
+"""A value holds no end tag, or a missing quote would hide the fields and items up to the next quote."""
+
 _ATTRIBUTE: Final = re.compile(rf"({_NAME}) (?:\s*+=\s*+({_VALUE}))?", re.VERBOSE)
 _MARKUP: Final = re.compile(
     rf"""
     (?P<cdata> <!\[CDATA\[ .*? (?:\]\]>|\Z) )
-    | <!-- .*? (?:-->|\Z) | <\? [^<>]*+ > | <!(?i:DOCTYPE) [^<>\[]*+ >?
+    | <!-- .*? (?:-->|\Z) | <\? (?:[^<?]++|\?(?!>))*+ \?> | <\? [^<>]*+ >
+    | <!(?i:DOCTYPE) [^<>\[]*+ >?
     | <!ENTITY \s++ (?P<entity>{_NAME}) \s++ (?P<value>"[^"<]*+"|'[^'<]*+') \s*+ >
     | </ (?P<end>{_NAME}) \s*+ >
     | < (?P<start>{_NAME}) (?P<attributes> (?:\s*+ {_NAME} (?:\s*+=\s*+(?:{_VALUE}))?)*+ ) \s*+ (?P<empty>/?) >
@@ -109,7 +112,8 @@ class _Repair:
         if markup["cdata"]:
             return markup[0]
         tag = self._start_tag(markup) if markup["start"] else self._end_tag(markup) if markup["end"] else ""
-        return tag + "\n" * (markup[0].count("\n") - tag.count("\n"))
+        line_breaks = "\n" * (markup[0].count("\n") - tag.count("\n"))
+        return f"{tag}<!--{line_breaks}-->" if line_breaks else tag  # as text, they would divide a word
 
     def _start_tag(self, markup: re.Match[str]) -> str:
         name = markup["start"]
