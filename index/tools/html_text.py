@@ -7,7 +7,9 @@ from html import unescape
 from html.entities import html5
 from typing import Final
 
-INLINE_TAGS: Final = {"a", "abbr", "b", "code", "em", "i", "mark", "small", "span", "strong", "sub", "sup", "u"}
+INLINE_TAGS: Final = {
+    *("a", "abbr", "b", "code", "em", "font", "i", "mark", "small", "span", "strong", "sub", "sup", "u", "wbr"),
+}
 """The tags that do not separate words."""
 
 # Every branch matches once it has begun, so the time is linear. That of html.parser is not, for unclosed tags.
@@ -19,7 +21,8 @@ _MARKUP: Final = re.compile(
     """,
     re.VERBOSE | re.DOTALL | re.IGNORECASE,
 )
-_REFERENCE: Final = re.compile(r"&(?:\#[0-9]{1,8}|\#[xX][0-9a-fA-F]{1,8}|(\w++));")
+_REFERENCE: Final = re.compile(r"&(?:\#[0-9]{1,8}+(?![0-9]);?|\#[xX][0-9a-fA-F]{1,8}+(?!\w);?|(\w++(?:;|(?!=))))")
+"""HTML lets numbers and its oldest names omit the semicolon. A name before ``=`` belongs to a URL."""
 
 
 def html_to_text(html: str) -> str:
@@ -33,6 +36,6 @@ def html_to_text(html: str) -> str:
         return "" if (markup["tag"] or "").lower() in INLINE_TAGS else " "
 
     def replace_reference(found: re.Match[str]) -> str:
-        return html5.get(f"{found[1]};", found[0]) if found[1] else unescape(found[0])
+        return html5.get(found[1], found[0]) if found[1] else unescape(found[0])
 
     return _REFERENCE.sub(replace_reference, _MARKUP.sub(replace_markup, html))

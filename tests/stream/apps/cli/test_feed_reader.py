@@ -250,3 +250,19 @@ def test_a_missing_quote_hides_no_item(read):
 def test_markup_adds_nothing_to_a_word(read, middle):
     events, warnings = read(rss(f"<description>St{middle}rm</description>", "<title>R&D</title>"))
     assert (events[0]["text"], f"line {1 + middle.count(chr(10))}:" in warnings) == ("Storm", True)
+
+
+@pytest.mark.parametrize(
+    ("item", "text"),
+    [
+        ("<description>Viel Spaß&#160;heute</description>", "Viel Spaß heute"),
+        ("<description>Un café&#160;&#160;noir</description>", "Un café noir"),
+        ("<title>NESCAFÉ® prices</title>", "NESCAFÉ® prices"),
+        ("<description><![CDATA[a&nbsp &copy b &#8220c &notice &amp;lt;]]></description>", "a © b “c &notice &lt;"),
+        ("<description><![CDATA[<font>S</font>torm<wbr>flut]]></description>", "Stormflut"),
+        ("<description type='plain/text'>Storm warning</description>", "Storm warning"),
+    ],
+)
+def test_ordinary_text_is_not_garbled_or_dropped(read, item, text):
+    (event,), warnings = read(rss(item))
+    assert (event["text"], warnings) == (text, "")

@@ -14,18 +14,23 @@ from tocsin.index.tools.html_text import INLINE_TAGS, html_to_text
 from tocsin.stream.apps.cli.support.feeds.encoding import WINDOWS_1252
 
 _USUAL_TAGS: Final = INLINE_TAGS | {
-    *("blockquote", "br", "center", "cite", "del", "div", "figcaption", "figure", "font", "hr", "img", "ins", "li"),
+    *("blockquote", "br", "center", "cite", "del", "div", "figcaption", "figure", "hr", "img", "ins", "li"),
     *("h1", "h2", "h3", "h4", "h5", "h6", "ol", "p", "pre", "q", "s", "table", "tbody", "td", "th", "tr", "ul"),
 }
 _TAG_NAME: Final = re.compile(r"</?([a-zA-Z]\w*+)")
 _SIGN_OF_HTML: Final = re.compile(r"</\w++>|&#?\w++;|<br\s*+/?>")
+_LETTER_AND_SIGN: Final = re.compile("[Ç-ÿ][\xa0«®»]+")
+"""Ordinary text whose bytes in Latin-1 may also be UTF-8, such as ``ß`` before a no-break space."""
+
+_BASE64: Final = re.compile(r"\s*+(?:(?:[A-Za-z0-9+/]{4})++\s++)*+[A-Za-z0-9+/=]*+\s*+")
 
 
 def plain_text(text: str) -> str:
     """Collapse white space, and undo the two usual accidents of encoding: UTF-8 or Windows-1252 taken for Latin-1."""
     if not text.isascii():
-        with suppress(UnicodeError):
-            text = text.encode("latin-1").decode()
+        if not _LETTER_AND_SIGN.sub("", text).isascii():
+            with suppress(UnicodeError):
+                text = text.encode("latin-1").decode()
         text = text.translate(WINDOWS_1252)
     return " ".join(text.split())
 
@@ -44,7 +49,8 @@ def content_text(element: Element, default: str | None) -> str:
         pieces = (_tag(one) if isinstance(one, tuple) else one if is_escaped else escape(one) for one in _walk(element))
         return plain_text(html_to_text("".join(pieces)))
     text = element.text or ""
-    if element.get("mode") == "base64" or ("/" in kind and not kind.startswith("text/") and "xml" not in kind):
+    is_binary = "/" in kind and not kind.startswith("text/") and "xml" not in kind
+    if element.get("mode") == "base64" or (is_binary and _BASE64.fullmatch(text)):
         try:
             text = base64.b64decode(text).decode()
         except ValueError:  # an image, for example
