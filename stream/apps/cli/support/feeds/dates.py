@@ -55,6 +55,7 @@ _CLOCK_AND_ZONE: Final = re.compile(
     r"(?:(?P<hours>[+-]\d\d?):?(?P<minutes>\d\d)?(?!\d))?[)\"']?",
     re.IGNORECASE,
 )
+_DOTTED_CLOCK: Final = re.compile(r"\d\.\d")
 _YEAR_FIRST: Final = re.compile(r"\A(\d{4}) ?[-/.年년] ?(\d\d?) ?[-/.月월] ?(\d\d?)(?!\d)[日일.]?,?")
 _YEAR_LAST: Final = re.compile(r"\A(?:[^\W\d]+,? )?(\d\d?)([-/.]) ?(\d\d?)\2 ?(\d{4})(?!\d)(?:,| -(?= ))?")
 _DIGITS_ONLY: Final = re.compile(r"\A(\d{4})(\d\d)(\d\d)\Z")
@@ -80,6 +81,8 @@ def parse_feed_date(text: str) -> datetime:
         return EPOCH + timedelta(seconds=int(found[1]))
     written, text = text, _with_iso_day(text.replace("\u2212", "-"))
     if (found := _CLOCK_AND_ZONE.search(text)) is None:
+        if _DOTTED_CLOCK.search(text):  # parsedate would read it, and drop its zone
+            raise ValueError(_INVALID)
         with suppress(ValueError, OverflowError):
             return _local_time(f"{_DAY_ZONE.sub('', text)} 00:00", "").replace(tzinfo=UTC)
         raise ValueError(_INVALID)
