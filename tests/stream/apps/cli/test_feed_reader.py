@@ -267,3 +267,8 @@ def test_markup_adds_nothing_to_a_word(read, middle):
 def test_ordinary_text_is_not_garbled_or_dropped(read, item, text):
     (event,), warnings = read(rss(item))
     assert (event["text"], warnings) == (text, "")
+
+
+def test_entries_do_not_multiply_the_authors_of_their_feed(read):
+    (first, second), _ = read(atom("", "", head="<author><name>Kim</name></author>"))
+    assert first["authors"] is second["authors"]

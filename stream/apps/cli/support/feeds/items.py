@@ -55,22 +55,21 @@ def find_events(root: Element, warnings: dict[str, str]) -> list[dict[str, Any]]
         raise TocsinError(NOT_A_FEED)
     is_atom = root.tag in ("feed", "entry")
     source = "" if root.tag == "entry" else _first_text(_by_priority(channel, _TITLES), is_atom)
-    inherited = _authors(channel) if is_atom else []
+    inherited = _author_fields(_authors(channel) if is_atom else [])  # shared, as a feed may list very many
     events = []
     for number, (item, base) in enumerate(items, 1):
         media = list(_media_elements(item))
         title = _first_text([*_by_priority(item, _TITLES), *_children(media, ("media:title",))], is_atom)
         bodies = [*_children(item, _SUMMARIES), *_children(item, _CONTENTS), *_children(media, ("media:description",))]
         identifier, link = _identify(item, base)
-        authors = _authors(item) or _source_authors(item) or inherited
+        authors = _authors(item) or _source_authors(item)
         event = {
             "feed": source,
             "id": identifier or link,
             "link": link,
             "title": title,
             "text": "\n".join(_distinct([title, *(_text(body, is_atom) for body in bodies)])),
-            "author": authors[-1].full if authors else None,
-            "authors": _distinct(author.name for author in authors),
+            **(_author_fields(authors) or inherited),
             "categories": _distinct(_categories([*_with_members(item, "categories"), *media])),
             "published": _time(item, number, warnings),
         }
@@ -166,6 +165,10 @@ def _authors(parent: Element) -> list[_Author]:
             split = _NAME_WITH_ADDRESS.fullmatch(full)
             found.append(_Author((split[1] or split[2]).strip() if split else full, full))
     return found
+
+
+def _author_fields(authors: list[_Author]) -> dict[str, Any]:
+    return {"author": authors[-1].full, "authors": _distinct(one.name for one in authors)} if authors else {}
 
 
 def _source_authors(item: Element) -> list[_Author]:
