@@ -8,10 +8,11 @@ from typing import NamedTuple
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Derive, Expression, In, Keywords, Not, Or
 from tocsin.schemas.functions.analysis import Keyword, distinct_keywords
+from tocsin.schemas.functions.texts import NO_WORD
 from tocsin.schemas.functions.words import SEPARATOR
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.logic.attribute_names import attribute_name, reads_computed
-from tocsin.schemas.semantics.logic.keyword_reduction import weight_carrier
+from tocsin.schemas.semantics.logic.keyword_reduction import unreachable_weight, weight_carrier, words_attribute
 from tocsin.schemas.semantics.logic.scopes import reject_scope
 from tocsin.schemas.validation.thresholds import threshold_fraction, to_weight_units
 from tocsin.schemas.values import Value
@@ -56,6 +57,7 @@ def read_query(engine: str, subscription: Subscription) -> Query:
     terms: list[Term] = []
     weights: list[float] = []
     leaves = 0
+    unreachable: dict[Term, int] = {}  # the units of the total that no event can reach, on terms that none has
     pending = [subscription.expression]
     while pending:
         node = pending.pop()
@@ -76,6 +78,10 @@ def read_query(engine: str, subscription: Subscription) -> Query:
                     terms.append((_name_of(weight_carrier(keyword.analysis)), ""))
                     weights.append(0.0)
                 weights.append(weight)
+            if is_partial and unreachable_weight(node) is not None:
+                term = _name_of(words_attribute(node)), NO_WORD
+                gap = _to_units(max(node.weights or ())) - _to_units(max(distinct_keywords(node).values()))
+                unreachable[term] = unreachable.get(term, 0) + gap
             leaves += 1
         elif isinstance(node, And | Or) and node.args and (is_partial or isinstance(node, And) or len(node.args) == 1):
             pending += reversed(node.args)
@@ -84,13 +90,27 @@ def read_query(engine: str, subscription: Subscription) -> Query:
     if subscription.threshold is None:
         return Query(terms, weights, 0)
     if leaves == len(terms):
-        units = [_to_units(weight) for weight in weights]
-        numerator, denominator = _to_ratio(subscription.threshold)
-        return Query(terms, list(units), -(-numerator * sum(units) // denominator))
+        units = [*map(_to_units, weights), *unreachable.values()]
+        return Query([*terms, *unreachable], list(units), _least_units(subscription.threshold, sum(units)))
+    if leaves == 1 and unreachable:
+        return _whole_predicate(terms, _to_units(max(weights)), unreachable, subscription.threshold)
     if leaves == 1:  # a predicate counts as a whole, so the share is 0 or 1 whatever the threshold
         return Query(terms, [1] * len(terms), len(terms))
     feature = "a predicate of several words beside other predicates in mode threshold"
     raise reject(engine, subscription, feature, "write one predicate for each word")
+
+
+def _least_units(threshold: float, total: int) -> int:
+    numerator, denominator = _to_ratio(threshold)
+    return -(-numerator * total // denominator)
+
+
+def _whole_predicate(terms: list[Term], met: int, unreachable: dict[Term, int], threshold: float) -> Query:
+    """Return the query that requires all terms, which together have ``met`` units."""
+    scale = len(terms) if met < len(terms) else 1  # a term without a unit would not be required
+    each, rest = divmod(met * scale, len(terms))
+    units = [each + rest, *[each] * (len(terms) - 1), *(gap * scale for gap in unreachable.values())]
+    return Query([*terms, *unreachable], list(units), max(met * scale, _least_units(threshold, sum(units))))
 
 
 def _term_of(keyword: Keyword) -> Term:

@@ -18,6 +18,7 @@ import re2
 from tocsin.schemas.expression import And, Contains, Derive, Expression, In, Keywords, Matches, Not, Or, StartsWith
 from tocsin.schemas.functions.analysis import Analysis, Form, Keyword, distinct_keywords
 from tocsin.schemas.functions.phrases import Phrase
+from tocsin.schemas.functions.texts import NO_WORD
 from tocsin.schemas.functions.words import SEPARATOR
 from tocsin.schemas.semantics.logic.flat_tree import conjuncts
 
@@ -63,6 +64,16 @@ def keyword_parts(leaf: Keywords) -> list[Part]:
         else:
             lists += [In(attribute, (word,), (weight,)) for word, weight in weights.items()]
     return [*(Part(listed, listed) for listed in lists), *others]
+
+
+def unreachable_weight(leaf: Keywords) -> In | None:
+    """Return a leaf that is never true and has the largest listed weight, if only a repeated keyword has that weight.
+
+    A keyword is matched with its first weight, but mode ``threshold`` adds the largest listed one to the total.
+    """
+    if leaf.weights is None or (largest := max(leaf.weights)) == leaf.weights[0]:
+        return None
+    return None if largest in distinct_keywords(leaf).values() else In(words_attribute(leaf), (NO_WORD,), (largest,))
 
 
 def words_attribute(leaf: Keywords) -> Derive:

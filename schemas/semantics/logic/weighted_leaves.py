@@ -8,7 +8,7 @@ from typing import NamedTuple
 from tocsin.schemas.expression import And, Expression, In, Keywords, Or
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.logic.flat_tree import conjuncts
-from tocsin.schemas.semantics.logic.keyword_reduction import keyword_parts
+from tocsin.schemas.semantics.logic.keyword_reduction import keyword_parts, unreachable_weight
 from tocsin.schemas.semantics.logic.normal_form import can_score, normalise, normalise_unscored
 from tocsin.schemas.semantics.logic.scopes import scoped_expression
 from tocsin.schemas.values import Value, ValueKey, value_key
@@ -24,7 +24,8 @@ class WeightedLeaf(NamedTuple):
     weight
         Its weight. None if the weights are on the values of ``node``, which is then an ``in``, or an AND of ``in``
         leaves that came from a ``keywords`` predicate requiring all of its words. A phrase or a prefix adds its test
-        to that AND. In mode ``threshold``, ``has any`` with phrases or prefixes is an OR of such nodes.
+        to that AND. In mode ``threshold``, ``has any`` with phrases or prefixes is an OR of such nodes, and so
+        is a predicate with an `unreachable_weight`.
     """
 
     node: Expression
@@ -60,8 +61,11 @@ def weighted_parts(leaf: Expression, mode: str) -> list[WeightedLeaf]:
         return [] if weight == 0 else [WeightedLeaf(leaf, 1.0 if weight is None else weight)]
     scored = [part.scored for part in keyword_parts(leaf)]
     if leaf.all is not None:
-        return _weighted_conjunction([arg for node in scored for arg in conjuncts(node)])
-    parts = [part for node in scored for part in _weighted_conjunction(conjuncts(node))]
+        parts = _weighted_conjunction([arg for node in scored for arg in conjuncts(node)])
+    else:
+        parts = [part for node in scored for part in _weighted_conjunction(conjuncts(node))]
+    if mode == "threshold" and (unreachable := unreachable_weight(leaf)) is not None:
+        parts.append(WeightedLeaf(unreachable, None))
     return parts if mode == "relaxed" or len(parts) < 2 else [WeightedLeaf(Or(tuple(p.node for p in parts)), None)]
 
 
