@@ -8,6 +8,7 @@ import pytest
 
 import tocsin
 from tests.contract.support import agree
+from tests.index.updates.loading.test_loader import bind
 from tests.support.seeds import seeds
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
@@ -16,7 +17,7 @@ from tocsin.schemas.expression import And, Derive, Keywords, Not, Or
 from tocsin.schemas.filters.parser import format_filter, parse_filter
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.schemas.records import Event, Subscription
-from tocsin.schemas.semantics.reference.oracle import match_subscription
+from tocsin.schemas.semantics.reference.oracle import as_score, match_subscription
 
 CASES = [
     (
@@ -142,3 +143,16 @@ def test_a_matcher_finds_tags_for_one_event_and_for_many_while_it_changes():
         expected = [{name for name in live if holds(name, one)} for one in events]
         assert [{match.id for match in matcher.match(one)} for one in events] == expected
         assert [{match.id for match in found} for found in matcher.match_many(events)] == expected
+
+
+@pytest.mark.parametrize("predicate", ["t has {}", "t has prefix {}", "t has any ({}^2, 'ab', '@a') ignore accents"])
+def test_tags_are_loaded_in_columns(predicate):
+    keywords = [f"{sign}É{number}" for number in range(40) for sign in ("#", "@", "$", "")] + ["\uff03é1", "#é-1"]
+    filters = {str(row): predicate.format(f"'{keyword}'") for row, keyword in enumerate(keywords)}
+    assert sorted(map(len, bind([{"filter": text} for text in filters.values()], lints=True))) == [40, 40, 40, 42]
+    matcher = tocsin.Matcher()
+    matcher.add_many(filters)
+    for text in ("#é1", "@É12 $e3", "é7 ab", "$é39 #é-1"):
+        scores = {name: match_subscription(subscription(one), event(text)) for name, one in filters.items()}
+        expected = {name: as_score(score) for name, score in scores.items() if score is not None}
+        assert {match.id: match.score for match in matcher.match({"t": text})} == expected

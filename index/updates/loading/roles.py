@@ -47,6 +47,9 @@ _SMALLEST, _LARGEST = 1e-4, 1e15
 
 _YEARS_2_TO_9998: Final = (-62_104_060_800_000_000, 253_370_764_800_000_000)
 _CONSONANTS: Final = str.maketrans("0123456789", "bcdfghjkmp")
+_TAG_CLASSES: Final = {"#": 3, "@": 4, "$": 5}
+"""The compiled form of a tag tests for its sign, so each sign needs its own template."""
+
 _is_ascii_phrase = re.compile(r"[A-Za-z0-9]++(?: [A-Za-z0-9]++)*").fullmatch
 _find_awkward = re.compile("['\0-\x1f:\U0010ffff]").search
 
@@ -222,13 +225,13 @@ def text_role(kind: NeedleKind, ignores_case: bool) -> Role:
 
 
 def keyword_role(analysis: Analysis, is_prefix: bool) -> Role:
-    """Return the role of the keywords of ``has``. Class 1 is a single word, and class 2 a phrase."""
+    """Return the role of the keywords of ``has``. Class 1 is a single word, 2 a phrase, and each later one a tag."""
     keywords = _Keywords(analysis, is_prefix)
     return Role(keywords.classify, keywords.images, keywords.are_distinct, keywords.make_placeholder)
 
 
 class _Keywords:
-    """Reads keywords: a single word as it is indexed, a phrase as its substring, and any other keyword as ""."""
+    """Reads keywords: a word or a tag as it is indexed, a phrase as its substring, and any other keyword as ""."""
 
     def __init__(self, analysis: Analysis, is_prefix: bool) -> None:
         self._analysis = analysis
@@ -251,10 +254,13 @@ class _Keywords:
 
     def make_placeholder(self, keyword: str, number: int) -> str:
         phrase: str = _make_placeholder(keyword, number)
-        return phrase if self._find_class(self._read_keyword(keyword)) == 2 else phrase.partition(" ")[0]
+        kind = self._find_class(found := self._read_keyword(keyword))
+        return phrase if kind == 2 else (found[0] if kind > 2 else "") + phrase.partition(" ")[0]
 
     def _find_class(self, found: str) -> int:
-        return bool(found) + (not self._analysis.is_whole and found.startswith(SEPARATOR))
+        if self._analysis.is_whole or not found:
+            return int(bool(found))
+        return 2 if found.startswith(SEPARATOR) else _TAG_CLASSES.get(found[0], 1)
 
     def _are_lower_case_words(self, column: Column) -> bool:
         joined = "".join(column).encode()  # the tests of bytes know only ASCII
@@ -278,6 +284,9 @@ class _Keywords:
         if not _is_plain_text(text) or keyword_problem(text, "whole" if analysis.is_whole else "words") is not None:
             return ""
         keyword = analysis.for_keyword(text).keyword(text, self._is_prefix)
+        has_sign = not analysis.is_whole and keyword.phrase.words[0][:1] in _TAG_CLASSES
+        if has_sign or keyword.analysis.tags:
+            return keyword.phrase.words[0] if has_sign and keyword.analysis.tags else ""
         if keyword.analysis != analysis or keyword.longer_forms or keyword.phrase.gaps:
             return ""
         if len(keyword.phrase.words) == 1:
