@@ -43,16 +43,19 @@ class Recipients(dict[int, list[Version]]):
         number = bisect_right(versions, place, key=lambda version: version.end)
         return versions[number].definition if number < len(versions) else current
 
-    def forget_unused(self, tables: Tables, waiting_from: int) -> None:
-        """Drop the versions that no entry refers to, and that ended before the first event which still waits."""
-        rows = rows_by_slot(tables, list(self))
-        for slot, versions in list(self.items()):
+    def still_needed(self, tables: Tables, waiting_from: int) -> Recipients:
+        """Return the versions that an entry refers to, or that ended after the first event which still waits.
+
+        This object keeps the others, because an ``Output`` that holds it can have alerts for them.
+        """
+        rows, needed = rows_by_slot(tables, list(self)), Recipients()
+        for slot, versions in self.items():
             own = rows.get(slot, np.zeros(0, np.int64))
             places = tables.places[own[tables.entries[own, at.FLAGS] & _AWAITS_ALERT != 0]]
             used = set(np.unique(np.searchsorted([one.end for one in versions], places, side="right")).tolist())
-            self[slot] = [one for number, one in enumerate(versions) if number in used or one.end > waiting_from]
-            if not self[slot]:
-                del self[slot]
+            if kept := [one for number, one in enumerate(versions) if number in used or one.end > waiting_from]:
+                needed[slot] = kept
+        return needed
 
 
 def changes_recipient(old: Definition, new: Definition) -> bool:

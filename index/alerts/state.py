@@ -344,7 +344,7 @@ class AlertState:
 
     def _review_recipients(self) -> None:
         if self._recipients:
-            self._recipients.forget_unused(self._tables, self.waiting_from)
+            self._recipients = self._recipients.still_needed(self._tables, self.waiting_from)
         if not self._recipients:
             self._tables = self._tables._replace(places=np.zeros(0, np.int64))
         self._edits_until_review = max(100, sum(map(len, self._recipients.values())))

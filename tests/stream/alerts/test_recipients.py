@@ -8,6 +8,8 @@ from tests.support.alert_workload import MINUTE
 from tests.support.index.golden import DATA, EDITS_PREFIX, START
 from tests.support.stream.local_log import LocalLog
 from tocsin import Matcher
+from tocsin.index.alerts.compaction import MIN_FULL_BYTES
+from tocsin.index.alerts.layout import ENTRY_BYTES
 from tocsin.stream.kafka.encoding.alert_log import CHANGES_KEY, ChangeList
 from tocsin.testing import MemoryClient
 
@@ -184,3 +186,15 @@ def test_the_client_for_tests_routes_like_the_job():
         ("silent", False),
     ]
     assert found["zeta"] == []
+
+
+@pytest.mark.parametrize(("policy", "status"), [(RUN | {"until": "load < 80"}, "resolved"), (SILENCE, "silent")])
+def test_a_compaction_within_a_batch_keeps_the_versions_of_its_alerts(policy, status):
+    matcher = Matcher()
+    matcher.add("s", "load > 90", alert=policy, labels={"to": "acme"})
+    matcher.notify([event("acme", "a")], [START])
+    matcher.add("s", "load > 92", alert=policy, labels={"to": "zeta"})
+    first = event("zeta", "a", 10 if status == "resolved" else 95)
+    events = [first, *(event("zeta", key) for key in range(2 * MIN_FULL_BYTES // ENTRY_BYTES))]
+    alert = matcher.notify(events, [START + timedelta(hours=1)] * len(events))[0][0]
+    assert (alert.status, alert.labels) == (status, {"to": "acme"})
