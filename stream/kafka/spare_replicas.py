@@ -19,6 +19,9 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.destinations import LIMITS_SECONDS, name_topics
 from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
 
+NAMES_PER_LINE = 20
+"""The log names every topic. The status has one sentence, which only counts those beyond this number."""
+
 
 class SpareReplicaCheck:
     """Looks at all topics that the job may route to, because its driver does not see those that only tasks use."""
@@ -34,13 +37,14 @@ class SpareReplicaCheck:
     def poll(self) -> list[str]:
         """Log each topic without a spare replica once, and return a sentence about all of them, if there are any."""
         if (self._settings.job.forwards or self._permitted.prefixes) and time.monotonic() >= self._due:
+            self._due = time.monotonic() + LIMITS_SECONDS  # also after a failure, which can be a lasting refusal
             with suppress(KafkaException):  # the last answer stands
                 self._descriptions = self._descriptions or TopicDescriptions(clients.common(self._settings))
                 self._found = self._descriptions.list_without_spare(self._is_destination)
-                self._due = time.monotonic() + LIMITS_SECONDS
-            if new := set(self._found) - self._warned:
-                self._warned |= new
-                self._log(f"warning: {self._describe(new)}")
+            new = sorted(set(self._found) - self._warned)
+            self._warned.update(new)
+            for start in range(0, len(new), NAMES_PER_LINE):
+                self._log(f"warning: {self._describe(new[start : start + NAMES_PER_LINE])}")
         return [self._describe(self._found)] if self._found else []
 
     def _is_destination(self, topic: str) -> bool:
@@ -54,4 +58,4 @@ class SpareReplicaCheck:
         if self._settings.topics.require_spare_replica:
             effect = "so the records become dead letters (topics.require_spare_replica); add replicas"
         verb = "has" if len(topics) == 1 else "have"
-        return f"{name_topics(topics)} {verb} no more replicas than min.insync.replicas, {effect}"
+        return f"{name_topics(topics, NAMES_PER_LINE)} {verb} no more replicas than min.insync.replicas, {effect}"

@@ -281,7 +281,7 @@ def _has_answered(answer: Any) -> bool:
     try:
         answer.result()
     except KafkaException as error:
-        return bool(error.args[0].code() > 0)  # the client's own errors are negative
+        return bool(error.args[0].code() >= KafkaError.UNKNOWN)  # that is -1, and the client's own errors are lower
     return True
 
 

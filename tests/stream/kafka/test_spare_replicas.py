@@ -1,8 +1,11 @@
 """Destinations with few replicas, on real brokers. `tests/faults/destination_faults.py` adds a running job."""
 
 import time
+from concurrent.futures import Future
+from unittest import mock
 
 import pytest
+from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import NewTopic
 
 from tests.faults.cluster import started_cluster
@@ -11,16 +14,58 @@ from tests.stream.commit.test_destinations import Router
 from tests.support.stream.brokers import Broker
 from tests.support.stream.routing import Record
 from tests.support.waiting import wait_for
+from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm import broker as embedded
 from tocsin.stream.base.jvm import jars
-from tocsin.stream.kafka import clients, spare_replicas
+from tocsin.stream.kafka import clients, spare_replicas, topic_descriptions
 from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
-from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
+from tocsin.stream.kafka.topic_descriptions import Destination, TopicDescriptions
 from tocsin.stream.monitoring.status import status_of
 
 SENT = [Record(b"k", b"v", (), time.time_ns() // 1_000_000)]
 TWO_IN_SYNC = {"min.insync.replicas": "2"}
+
+
+@pytest.mark.parametrize(
+    ("code", "silent"),
+    [
+        (KafkaError.CLUSTER_AUTHORIZATION_FAILED, set()),
+        (KafkaError.UNKNOWN, set()),
+        (KafkaError._TIMED_OUT, {2}),
+        (KafkaError._TRANSPORT, {2}),
+    ],
+)
+def test_a_follower_that_refuses_to_tell_its_configuration_is_alive(code, silent):
+    (answer := Future()).set_exception(KafkaException(KafkaError(code)))
+    with mock.patch.object(topic_descriptions, "AdminClient") as admin:
+        admin.return_value.describe_configs.return_value = {"broker": answer}
+        descriptions = TopicDescriptions({})
+    descriptions.known["pair"] = Destination(needed_replicas=frozenset([2]))
+    assert descriptions.find_silent(["pair"], 1) == silent
+
+
+@pytest.fixture
+def listing():
+    with mock.patch.object(spare_replicas, "TopicDescriptions") as descriptions:
+        yield descriptions.return_value.list_without_spare
+
+
+def check_of(log):
+    return SpareReplicaCheck(load_settings(None, ["topics.outputs=tenant.*"], {}), log)
+
+
+def test_the_log_names_each_of_many_topics_without_a_spare(listing):
+    listing.return_value, logged = [f"tenant.{number:02}" for number in range(45)], []
+    (sentence,) = check_of(logged.append).poll()
+    assert "and 25 more" in sentence
+    assert all("".join(logged).count(topic) == 1 for topic in listing.return_value)
+
+
+def test_a_refused_look_for_spares_is_not_repeated_at_every_poll(listing):
+    listing.side_effect = KafkaException(KafkaError(KafkaError.CLUSTER_AUTHORIZATION_FAILED))
+    check = check_of(pytest.fail)
+    assert (check.poll(), check.poll(), listing.call_count) == ([], [], 1)
 
 
 def test_a_single_new_broker_serves_a_topic_that_asks_for_two_replicas_and_needs_no_spare(broker):
