@@ -3,7 +3,7 @@
 Both run the workloads of `benchmarks.regressions.workloads`, seed 1, through the public API and in turns. A cost is CPU
 time, child processes included. One that looks higher is measured again at the end, in new processes, and only those
 rounds decide. The exit code is 1 if the checkout fails, answers differently or exceeds the limit, or if no workload
-could be compared.
+could be compared. Unless workloads are named, `benchmarks.cliffs` then prints the checkout's worst ratios.
 
 Command: ``python -m benchmarks.regressions [WORKLOAD ...] [--release 0.2.0] [--scale 1]``, or ``make compare``
 """
@@ -20,6 +20,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
+from benchmarks.cliffs import run as cliffs
 from benchmarks.regressions.comparison import FIRST_ROUNDS, Comparison
 from benchmarks.regressions.report import format_differences, format_findings, format_ratios
 from benchmarks.regressions.versions import start_version
@@ -45,6 +46,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         measure(suspects, sources, options.scale, is_further=True)
     write(options.differences, format_differences(comparisons))
     print(f"\n{format_findings(comparisons, options.release, options.differences)}")
+    if options.workloads == list(WORKLOADS):
+        _tell("\nCosts in the checkout, relative to workloads that should cost about the same:")
+        cliffs.main(["--scale", str(options.scale)])
     return int(any(one.is_worse for one in comparisons) or all(one.has_failed for one in comparisons))
 
 

@@ -1,0 +1,1 @@
+"""Cost ratios between workloads that should cost about the same."""

@@ -1,0 +1,110 @@
+"""Pairs of workloads that differ in one detail, which should not matter much."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import count
+
+from benchmarks.cliffs.measure import EVENTS, Row, Side, load, require_equal_matches, time_in_turns, time_matching
+from benchmarks.cliffs.tenants import MANY, TARGET
+from benchmarks.workloads.saved_searches import WORDS
+
+ROUTE_TARGET = 3
+"""The target for ordinary input that could take a slower route than its baseline."""
+
+_VOCABULARY = WORDS[:2000]
+_ZIPF = [1 / rank for rank in range(1, len(_VOCABULARY) + 1)]
+_UPDATES = 16
+
+
+def _draw_words(rng: random.Random, words: int) -> list[str]:
+    return rng.choices(_VOCABULARY, _ZIPF, k=words)
+
+
+def _scaled(number: int, scale: float) -> int:
+    return max(EVENTS, round(number * scale))
+
+
+def _patterns(name: str, scale: float) -> Iterator[Row]:
+    rng, few = random.Random(1), 32
+    filters = (rf"t matches '(?i).*\b({'|'.join(_draw_words(rng, 3))})\b.*'" for _ in range(_scaled(MANY, scale)))
+    bodies = [{"filter": text, "scope": f"tenant = 't{n}'"} for n, text in enumerate(filters)]
+    events = [{"tenant": f"t{n % few}", "t": " ".join(_draw_words(rng, 20))} for n in range(EVENTS)]
+    sides = Side(load(bodies), events), Side(load(bodies[:few]), events)
+    require_equal_matches(name, *sides)
+    return time_matching(name, "", *sides, TARGET)
+
+
+def _elements(name: str, scale: float) -> Iterator[Row]:
+    rng, accounts = random.Random(1), range(_scaled(2000, scale))
+    matcher = load(f"account = {n} and any order where (total > {n} and not region = 'x')" for n in accounts)
+    drawn = [(rng.choice(accounts), {"total": rng.choice(accounts), "region": "y"}) for _ in range(EVENTS)]
+    one = [{"account": n, "order": [order]} for n, order in drawn]
+    two = [{"account": n, "order": [order, {"total": len(accounts), "region": "x"}]} for n, order in drawn]
+    require_equal_matches(name, Side(matcher, two), Side(matcher, one))
+    return time_matching(name, "", Side(matcher, two), Side(matcher, one), TARGET)
+
+
+def _formulas(name: str, scale: float) -> Iterator[Row]:
+    rng, skus = random.Random(1), range(_scaled(1000, scale))
+    own, shared = (load(f"sku = {n} and price * {1.5 + n * step} + lines.a < 9" for n in skus) for step in (2**-10, 0))
+    lines = [[{"a": a} for a in rng.sample(range(9), 3)] for _ in range(EVENTS)]
+    events = [{"sku": rng.choice(skus), "price": rng.randrange(9), "lines": some} for some in lines]
+    return time_matching(name, "", Side(own, events), Side(shared, events), TARGET)
+
+
+def _zero_weights(name: str, scale: float) -> Iterator[Row]:
+    size = _scaled(MANY, scale)
+    zero, two = time_in_turns([partial(load, [f"a = 'x{n}'^{weight}" for n in range(size)]) for weight in (0, 2)])
+    yield Row(name, "loading", zero / size, two / size, ROUTE_TARGET)
+
+
+def _other_text(option: str, word: str, name: str, scale: float) -> Iterator[Row]:
+    rng = random.Random(1)
+    matcher = load(f"t has '{rng.choice(_VOCABULARY)}'{option}" for _ in range(_scaled(1000, scale)))
+    lines = [" ".join(rng.choices(_VOCABULARY, k=12)) for _ in range(EVENTS)]
+    other, plain = (Side(matcher, [{"t": f"{line} {last}"} for line in lines]) for last in (word, "plain"))
+    return time_matching(name, "", other, plain, ROUTE_TARGET)
+
+
+def _at_least(name: str, scale: float) -> Iterator[Row]:
+    rng = random.Random(1)
+    tests = [[f"t has '{word}'" for word in rng.sample(_VOCABULARY, 12)] for _ in range(_scaled(1000, scale))]
+    counted = load(f"at least 3 of ({', '.join(own)})" for own in tests)
+    shares = load({"filter": " and ".join(own), "mode": "threshold", "threshold": 0.25} for own in tests)
+    events = [{"t": " ".join(rng.choices(_VOCABULARY, k=40))} for _ in range(EVENTS)]
+    require_equal_matches(name, Side(counted, events), Side(shares, events))
+    return time_matching(name, "", Side(counted, events), Side(shares, events), ROUTE_TARGET)
+
+
+def _updates(name: str, scale: float) -> Iterator[Row]:
+    def prepare(test: str) -> Callable[[], None]:
+        size, numbers = _scaled(1000, scale), count()
+        matcher = load(f"k = {n} and {test}" for n in range(size))
+
+        def update() -> None:
+            for _ in range(_UPDATES):
+                n = next(numbers)
+                matcher.add(f"{n % size:05}", f"k = {size + n} and {test}")
+                matcher.match(b'{"k": %d, "c": 5, "d": 3}' % (size + n))
+
+        return update
+
+    compared, plain = time_in_turns([prepare("c > field(d)"), prepare("c > 3")])
+    yield Row(name, "an update and a match", compared / _UPDATES, plain / _UPDATES, ROUTE_TARGET)
+
+
+CONTRASTS: dict[str, Callable[[str, float], Iterator[Row]]] = {
+    "patterns of common words: many tenants against few": _patterns,
+    "conditions on elements: two elements against one": _elements,
+    "formulas over an array: own constants against a shared one": _formulas,
+    "weights: ^0 against ^2": _zero_weights,
+    "words: an accent under ignore accents": partial(_other_text, " ignore accents", "café"),
+    "words: a dotless i": partial(_other_text, "", "\u0131l\u0131k"),
+    "words: a decomposed accent": partial(_other_text, "", "cafe\u0301"),
+    "at least 3 of 12 words, against a threshold": _at_least,
+    "updates: a comparison of two attributes against a range": _updates,
+}
+"""Each function takes its name and the scale."""

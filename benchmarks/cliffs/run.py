@@ -1,0 +1,64 @@
+"""Find the subscriptions that cost an event time although they cannot match it, and the input that takes a slow route.
+
+Each row is the ratio of two CPU times through `tocsin.Matcher` in one process, seed 1. The workloads are those of
+`benchmarks.cliffs.tenants` and `benchmarks.cliffs.contrasts`.
+
+Command: ``python -m benchmarks.cliffs [CASE ...] [--rows 20] [--scale 1]``, or as a part of ``make compare``
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Iterable, Sequence
+
+from benchmarks.cliffs import tenants
+from benchmarks.cliffs.contrasts import CONTRASTS
+from benchmarks.cliffs.measure import Row
+from benchmarks.support import command
+from benchmarks.support.tables import format_figures, format_number
+from tocsin.index.api.warm_up.steps import warm_up
+
+CASES = {**CONTRASTS, **dict.fromkeys(tenants.NAMES, tenants.compare_tenants)}
+
+
+def main(argv: Sequence[str] | None = None) -> None:
+    """Measure the cases, and print the worst ratios."""
+    options = _parse_options(argv)
+    warm_up()  # until its kernels are loaded, a matcher answers from the oracle
+    rows: list[Row] = []
+    for place, name in enumerate(options.cases, 1):
+        own = list(CASES[name](name, options.scale))
+        print(f"{place:2}/{len(options.cases)}  {name}: {max(row.ratio for row in own):.1f}", file=sys.stderr)
+        rows += own
+    print(format_report(rows, options.rows))
+
+
+def format_report(rows: Sequence[Row], most: int) -> str:
+    """Return the rows of the contrasts, and the worst row of the ``most`` worst cases of tenants."""
+    ascending = sorted((row for row in rows if row.name not in CONTRASTS), key=lambda row: row.ratio)
+    worst = sorted({row.name: row for row in ascending}.values(), key=lambda row: -row.ratio)
+    tables = [_format_rows(own) for own in ([row for row in rows if row.name in CONTRASTS], worst[:most]) if own]
+    missed = list(dict.fromkeys(row.name for row in rows if row.ratio > row.target))
+    return "\n".join([*tables, f"Of {len(rows)} rows, these cases exceed their target: {'; '.join(missed) or 'none'}."])
+
+
+def _format_rows(rows: Iterable[Row]) -> str:
+    cells = (
+        (row.name, row.variant, *map(format_number, (1e6 * row.seconds, 1e6 * row.baseline, row.ratio)), row.target)
+        for row in rows
+    )
+    return format_figures(("Case", "Variant", "µs", "Baseline, µs", "Ratio", "Target"), cells, labels=2)
+
+
+def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
+    parser = command.parser("benchmarks.cliffs", __doc__)
+    parser.add_argument("cases", nargs="*", metavar="CASE", help="a name or its start (default: all)")
+    parser.add_argument("--rows", type=command.count, default=20, help="the number of worst cases to print")
+    parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for the subscriptions")
+    options = parser.parse_args(argv)
+    for start in options.cases:
+        if not any(name.startswith(start) for name in CASES):
+            parser.error(f"no case starts with {start!r}; choose from {', '.join(map(repr, CASES))}")
+    options.cases = [name for name in CASES if name.startswith(tuple(options.cases) or "")]
+    return options
