@@ -14,9 +14,9 @@ from tests.support.seeds import seeds
 from tocsin import Matcher
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.engines.block.engine import BlockEngine
-from tocsin.index.engines.block.translation import pruning
+from tocsin.index.engines.block.translation.entries import pruning
 from tocsin.index.engines.block.translation.side_indexes import elements, nested
-from tocsin.index.engines.block.translation.string_tests import MAX_PENDING
+from tocsin.index.engines.block.translation.strings.string_tests import MAX_PENDING
 from tocsin.index.events import large_event
 from tocsin.index.events.event_block import NO_TIME, EventBlock
 from tocsin.schemas.codecs.json_event import decode_event

@@ -15,7 +15,7 @@ from tocsin.index.contract.form import CONTAINS
 from tocsin.index.engines.block.building.predicates.predicate_ids import COMMON_NEEDLE, LONG_LIST
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matching.chunks.translated_block import HITS, REQUESTS
-from tocsin.index.engines.block.translation.first_search import LONG_TEXT
+from tocsin.index.engines.block.translation.strings.first_search import LONG_TEXT
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.text.pattern_index import PatternIndex
 from tocsin.schemas.codecs.json_event import decode_event

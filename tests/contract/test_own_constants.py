@@ -10,7 +10,8 @@ import pytest
 from tests.contract.support import agree, expected, numbered, rows
 from tocsin import Matcher
 from tocsin.index.engines.block.engine import BlockEngine
-from tocsin.index.engines.block.translation import derived, formula_table
+from tocsin.index.engines.block.translation.evaluators import derived
+from tocsin.index.engines.block.translation.functions import formula_table
 from tocsin.index.engines.block.translation.side_indexes import compared_formulas, comparisons
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.filters.parser import parse_filter

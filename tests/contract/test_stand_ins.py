@@ -16,7 +16,7 @@ from tocsin import Matcher
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, REQUESTS
 from tocsin.index.engines.block.matching.evaluation import lazy_rows
-from tocsin.index.engines.block.translation import deriving
+from tocsin.index.engines.block.translation.stand_ins import deriving
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.text.pattern_index import PatternIndex
 from tocsin.schemas.codecs.json_event import decode_event

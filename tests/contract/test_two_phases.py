@@ -15,7 +15,7 @@ from tocsin.index.api import event_decoder
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, HITS, REQUESTS
-from tocsin.index.engines.block.translation import guards
+from tocsin.index.engines.block.translation.guards import derivation as guards
 from tocsin.index.engines.block.translation.side_indexes import elements
 from tocsin.index.events.decoding import block_builder
 from tocsin.index.events.event_block import NO_TIME, EventBlock

@@ -43,7 +43,7 @@ from tocsin.index.engines.block.building.compiler.necessary_sets import MAX_EXAC
 from tocsin.index.engines.block.engine import WORDS_VARIABLE, BlockEngine
 from tocsin.index.engines.block.matcher import BlockMatcher
 from tocsin.index.engines.block.matching.chunks.spans import DEFAULT_WIDTHS
-from tocsin.index.engines.block.translation.formula_batches import MIN_SHARING
+from tocsin.index.engines.block.translation.evaluators.formula_batches import MIN_SHARING
 from tocsin.index.engines.block.translation.side_indexes.comparisons import contains_any
 from tocsin.index.engines.block.translation.translator import MANY_TRUTHS
 from tocsin.index.engines.keywords.engine import KEYWORD_ENGINES

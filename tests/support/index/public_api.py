@@ -13,7 +13,7 @@ import pyarrow as pa
 from tests.support.alert_workload import random_event, random_filter, random_policy, vary_policy
 from tests.support.index.golden import DATA
 from tocsin import Matcher
-from tocsin.index.engines.block.translation.string_tests import MAX_PENDING
+from tocsin.index.engines.block.translation.strings.string_tests import MAX_PENDING
 from tocsin.testing import MemoryClient
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

@@ -12,7 +12,7 @@ from tocsin.index.engines.block.matching.traversal.hits import HitBuffer, Hits, 
 from tocsin.index.engines.block.matching.traversal.steps import Width
 from tocsin.index.engines.block.matching.traversal.workspace import Workspace
 from tocsin.index.engines.block.simd import allocation
-from tocsin.index.engines.block.translation.stemming import Stemmer
+from tocsin.index.engines.block.translation.functions.stemming import Stemmer
 from tocsin.index.primitives.jit.addresses import Slot
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.search.groups import NO_RANKS

@@ -17,7 +17,7 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     TERMS,
     reserve,
 )
-from tocsin.index.engines.block.translation.appending import (
+from tocsin.index.engines.block.translation.entries.appending import (
     DONE,
     add_truth,
     append_number,
@@ -25,12 +25,11 @@ from tocsin.index.engines.block.translation.appending import (
     log_derived,
     log_entry,
 )
-from tocsin.index.engines.block.translation.counts import read_count, tally_items
-from tocsin.index.engines.block.translation.first_search import search_entries
-from tocsin.index.engines.block.translation.guards import apply_guards
-from tocsin.index.engines.block.translation.inert_terms import is_inert
-from tocsin.index.engines.block.translation.relevance import drop_irrelevant
-from tocsin.index.engines.block.translation.stamps import (
+from tocsin.index.engines.block.translation.entries.inert_terms import is_inert
+from tocsin.index.engines.block.translation.functions.counts import read_count, tally_items
+from tocsin.index.engines.block.translation.functions.text_steps import append_texts
+from tocsin.index.engines.block.translation.guards.derivation import apply_guards
+from tocsin.index.engines.block.translation.guards.stamps import (
     CALLED,
     EVERY_EVENT,
     FIRST_ARRAY,
@@ -40,9 +39,10 @@ from tocsin.index.engines.block.translation.stamps import (
     STATES,
     UNKNOWN_STRUCTURE,
 )
-from tocsin.index.engines.block.translation.stand_ins import serve_requests
-from tocsin.index.engines.block.translation.string_tests import find_needle_hits, find_pattern_hits
-from tocsin.index.engines.block.translation.text_steps import append_texts
+from tocsin.index.engines.block.translation.stand_ins.requests import serve_requests
+from tocsin.index.engines.block.translation.strings.first_search import search_entries
+from tocsin.index.engines.block.translation.strings.relevance import drop_irrelevant
+from tocsin.index.engines.block.translation.strings.string_tests import find_needle_hits, find_pattern_hits
 from tocsin.index.events import block_arrays
 from tocsin.index.events.block_arrays import NULL, OBJECT, UNKNOWN
 from tocsin.index.events.encoding import INTEGER

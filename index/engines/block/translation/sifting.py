@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.engines.block.translation.facts import forget_terms, note_hits, note_terms
-from tocsin.index.engines.block.translation.guards import run_holds
+from tocsin.index.engines.block.translation.guards.derivation import run_holds
+from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_hits, note_terms
 from tocsin.index.primitives.jit.kernel import kernel
 
 

@@ -20,31 +20,31 @@ from tocsin.index.engines.block.format.layout import (
     Sizes,
 )
 from tocsin.index.engines.block.matching.chunks.term_lookup import TermTables
-from tocsin.index.engines.block.translation.arithmetic import Stack
-from tocsin.index.engines.block.translation.compared_values import SPAN_COLUMNS, Comparisons
-from tocsin.index.engines.block.translation.count_triggers import add_count_triggers
-from tocsin.index.engines.block.translation.counts import TALLY
-from tocsin.index.engines.block.translation.derived import ComputedFamilies, DerivedAttributes
-from tocsin.index.engines.block.translation.documents import DocumentTests
-from tocsin.index.engines.block.translation.facts import Facts
-from tocsin.index.engines.block.translation.guards import CHEAP, Guards, derive_guards
-from tocsin.index.engines.block.translation.inert_terms import NO_CELL_BOUNDS, CellBounds
-from tocsin.index.engines.block.translation.near_words import NearScratch, NearTables, no_near_tables
-from tocsin.index.engines.block.translation.recipes import Recipes, text_recipe
-from tocsin.index.engines.block.translation.relevance import Mentions
-from tocsin.index.engines.block.translation.row_evaluators import (
+from tocsin.index.engines.block.translation.entries.inert_terms import NO_CELL_BOUNDS, CellBounds
+from tocsin.index.engines.block.translation.evaluators.count_triggers import add_count_triggers
+from tocsin.index.engines.block.translation.evaluators.derived import ComputedFamilies, DerivedAttributes
+from tocsin.index.engines.block.translation.evaluators.documents import DocumentTests
+from tocsin.index.engines.block.translation.functions.arithmetic import Stack
+from tocsin.index.engines.block.translation.functions.counts import TALLY
+from tocsin.index.engines.block.translation.functions.recipes import Recipes, text_recipe
+from tocsin.index.engines.block.translation.functions.stemming import StemCache
+from tocsin.index.engines.block.translation.functions.text_steps import FOLD, LOWER
+from tocsin.index.engines.block.translation.guards.derivation import CHEAP, Guards, derive_guards
+from tocsin.index.engines.block.translation.guards.facts import Facts
+from tocsin.index.engines.block.translation.guards.row_evaluators import (
     evaluators_of_rows,
     guard_needles,
     guard_truths,
     number_patterns,
 )
+from tocsin.index.engines.block.translation.guards.stamps import EVERY_EVENT, FIRST_ARRAY, UNKNOWN_STRUCTURE
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator
 from tocsin.index.engines.block.translation.side_indexes.lookup import SideIndexes
 from tocsin.index.engines.block.translation.side_indexes.shapes import Shapes, no_shapes
-from tocsin.index.engines.block.translation.stamps import EVERY_EVENT, FIRST_ARRAY, UNKNOWN_STRUCTURE
-from tocsin.index.engines.block.translation.stemming import StemCache
-from tocsin.index.engines.block.translation.string_tests import StringTables, StringTests
-from tocsin.index.engines.block.translation.text_steps import FOLD, LOWER
+from tocsin.index.engines.block.translation.stand_ins.compared_values import SPAN_COLUMNS, Comparisons
+from tocsin.index.engines.block.translation.stand_ins.near_words import NearScratch, NearTables, no_near_tables
+from tocsin.index.engines.block.translation.strings.relevance import Mentions
+from tocsin.index.engines.block.translation.strings.string_tests import StringTables, StringTests
 from tocsin.index.events.name_table import NameTable, seeded_table
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.terms import Dictionary, bytes_value
@@ -74,7 +74,7 @@ class Tables(NamedTuple):
         The segment's attributes, followed by the other names that matter: base attributes, paths and triggers. The
         arrays by attribute cover all of them.
     variant_start, variant_steps, variant_attribute
-        The variants of each attribute; see `tocsin.index.engines.block.translation.text_steps`.
+        The variants of each attribute; see `tocsin.index.engines.block.translation.functions.text_steps`.
     null_row, object_row
         int32 [attributes]: the id of the predicates ``explicit_null`` and ``is_object``, or 0.
     sole_row, has_soles
@@ -91,7 +91,7 @@ class Tables(NamedTuple):
     first_compiled
         Evaluators from this number on test patterns. Python calls the others, unless a kernel stands in for them.
     needle_guards
-        Those of `tocsin.index.engines.block.translation.first_search`. Each attribute counts as an evaluator.
+        Those of `tocsin.index.engines.block.translation.strings.first_search`. Each attribute counts as an evaluator.
     shapes_evaluator, near_evaluator, compare_evaluator
         The evaluators of the predicates in ``shapes``, ``near`` and ``comparisons``, or -1. The first is followed by
         those of the further sources of points.
@@ -145,7 +145,7 @@ class TranslationScratch(NamedTuple):
     Attributes
     ----------
     clock, state
-        int64 [1] and int64 [evaluators]; see `tocsin.index.engines.block.translation.stamps`.
+        int64 [1] and int64 [evaluators]; see `tocsin.index.engines.block.translation.guards.stamps`.
     called
         int32 [evaluators]: the evaluators that the event calls for.
     requested
@@ -153,13 +153,13 @@ class TranslationScratch(NamedTuple):
     elements, needs_search
         int64 [attributes]: stamps for the number of the event's elements at each path, and for the `needle_guards`.
     row_entry
-        See `tocsin.index.engines.block.translation.appending.has_row`.
+        See `tocsin.index.engines.block.translation.entries.appending.has_row`.
     tally
-        int64 [attributes, 3]; see `tocsin.index.engines.block.translation.counts`.
+        int64 [attributes, 3]; see `tocsin.index.engines.block.translation.functions.counts`.
     confirm
         Calls `StringTests.confirm` for the block that is being translated.
     spans
-        int64 [attributes, 3]; see `tocsin.index.engines.block.translation.compared_values`.
+        int64 [attributes, 3]; see `tocsin.index.engines.block.translation.stand_ins.compared_values`.
     request_stop, shape_rows, frames
         int32, for grouping requests by evaluator, for the shapes around a point, and for nested match programs.
     verdicts

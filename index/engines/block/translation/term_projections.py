@@ -14,8 +14,8 @@ import numpy as np
 from tocsin.index.contract.arrays import load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import MATCH_ALL, PostingArrays, PredicateArrays, ScoreArrays
-from tocsin.index.engines.block.translation.guards import CHEAP, derive_guards
-from tocsin.index.engines.block.translation.row_evaluators import evaluators_of_rows
+from tocsin.index.engines.block.translation.guards.derivation import CHEAP, derive_guards
+from tocsin.index.engines.block.translation.guards.row_evaluators import evaluators_of_rows
 from tocsin.index.engines.block.translation.side_indexes.evaluator import projection_of
 from tocsin.index.engines.block.translation.side_indexes.lookup import SideIndexes
 from tocsin.index.events.projection import Projection

@@ -19,12 +19,12 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     Translation,
 )
 from tocsin.index.engines.block.translation import kernels
-from tocsin.index.engines.block.translation.pruning import needs_pruning, prune_values
+from tocsin.index.engines.block.translation.entries.pruning import needs_pruning, prune_values
+from tocsin.index.engines.block.translation.functions.stemming import Stemmer
+from tocsin.index.engines.block.translation.guards.stamps import STATES
 from tocsin.index.engines.block.translation.side_indexes import truths
 from tocsin.index.engines.block.translation.sifting import sift_truths
-from tocsin.index.engines.block.translation.stamps import STATES
-from tocsin.index.engines.block.translation.stemming import Stemmer
-from tocsin.index.engines.block.translation.string_tests import StringTests
+from tocsin.index.engines.block.translation.strings.string_tests import StringTests
 from tocsin.index.engines.block.translation.tables import SegmentTables, TranslationScratch
 from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.column import Entries

@@ -61,12 +61,12 @@ class TranslatedBlock(NamedTuple):
     test_start, test_row
         The same pairs by term.
     pending_term, pending_test
-        The pairs that a kernel cannot decide; see `tocsin.index.engines.block.translation.string_tests`.
+        The pairs that a kernel cannot decide; see `tocsin.index.engines.block.translation.strings.string_tests`.
     request_event, request_evaluator, request_order
         The events that need an evaluator which Python calls; and scratch space for grouping them.
     sort_key, sort_event, sort_order, sort_spare
         Scratch space for sorting the entries of a chunk. During translation, ``sort_order`` has the slots of
-        `tocsin.index.engines.block.translation.entry_table`.
+        `tocsin.index.engines.block.translation.entries.entry_table`.
     """
 
     size: Int64s

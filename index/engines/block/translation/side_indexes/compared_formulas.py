@@ -9,10 +9,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tocsin.index.engines.block.translation.appending import DECLINED
-from tocsin.index.engines.block.translation.arithmetic import FOUND, Instruction, run_formula, split_formula
-from tocsin.index.engines.block.translation.entry_table import find_entries
-from tocsin.index.engines.block.translation.formula_table import MAX_STEPS, FormulaTable
+from tocsin.index.engines.block.translation.entries.appending import DECLINED
+from tocsin.index.engines.block.translation.entries.entry_table import find_entries
+from tocsin.index.engines.block.translation.functions.arithmetic import FOUND, Instruction, run_formula, split_formula
+from tocsin.index.engines.block.translation.functions.formula_table import MAX_STEPS, FormulaTable
 from tocsin.index.engines.block.translation.side_indexes.truths import MAX_PAIRS, Truths
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large

@@ -15,7 +15,7 @@ import numpy as np
 
 from tocsin.index.contract.arrays import Arrays, Int64s
 from tocsin.index.contract.engine import Parts
-from tocsin.index.engines.block.translation.recipes import Recipe, text_recipe, variant_recipe
+from tocsin.index.engines.block.translation.functions.recipes import Recipe, text_recipe, variant_recipe
 from tocsin.index.engines.block.translation.side_indexes.compared_formulas import Comparison
 from tocsin.index.engines.block.translation.side_indexes.comparisons import ComparisonTests
 from tocsin.index.engines.block.translation.side_indexes.elements import ElementTests

@@ -9,7 +9,7 @@ import numpy as np
 from tocsin.index.contract.arrays import Int32s, load_group, read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import EndpointArrays, PostingArrays, PredicateArrays, ScoreArrays
-from tocsin.index.engines.block.translation.guards import (
+from tocsin.index.engines.block.translation.guards.derivation import (
     CHEAP,
     NO_GUARDS,
     OPAQUE,

@@ -9,7 +9,7 @@ import numpy as np
 
 from tocsin.index.contract.arrays import Int64s
 from tocsin.index.engines.block.matching.chunks.translated_block import KEY_BYTES, TranslatedBlock, reserve
-from tocsin.index.engines.block.translation.appending import NO_SPACE
+from tocsin.index.engines.block.translation.entries.appending import NO_SPACE
 from tocsin.index.primitives.columns.byte_rows import UInt8s
 from tocsin.index.primitives.columns.terms import text_bytes
 from tocsin.index.primitives.jit.addresses import Slot

@@ -10,10 +10,10 @@ from operator import itemgetter
 import numpy as np
 
 from tocsin.index.contract.arrays import Bools, Int32s, Int64s
-from tocsin.index.engines.block.translation.formula_batches import FormulaBatches
-from tocsin.index.engines.block.translation.recipes import Recipe, compile_recipe
+from tocsin.index.engines.block.translation.evaluators.formula_batches import FormulaBatches
+from tocsin.index.engines.block.translation.functions.recipes import Recipe, compile_recipe
+from tocsin.index.engines.block.translation.functions.text_steps import UNACCENT, VARIANT_STEPS
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
-from tocsin.index.engines.block.translation.text_steps import UNACCENT, VARIANT_STEPS
 from tocsin.index.events.any_field import group_by_depth, with_fields
 from tocsin.index.events.column import Entries, Texts
 from tocsin.index.events.derivations import Family, families

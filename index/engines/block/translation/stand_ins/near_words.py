@@ -14,10 +14,11 @@ import numpy as np
 
 from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, KEY_BYTES, TERMS, reserve
-from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, add_truth
-from tocsin.index.engines.block.translation.deriving import MAX_TEXT_BYTES, count_bytes
-from tocsin.index.engines.block.translation.fields import has_added_types, is_in_value, is_type_name
-from tocsin.index.engines.block.translation.recipes import EVERY_FIELD, base_ordinal, text_recipe
+from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, add_truth
+from tocsin.index.engines.block.translation.functions.fields import has_added_types, is_in_value, is_type_name
+from tocsin.index.engines.block.translation.functions.recipes import EVERY_FIELD, base_ordinal, text_recipe
+from tocsin.index.engines.block.translation.functions.stemming import stem_words
+from tocsin.index.engines.block.translation.functions.text_steps import STEM, apply_steps
 from tocsin.index.engines.block.translation.side_indexes.proximity import (
     Predicates,
     Words,
@@ -25,8 +26,7 @@ from tocsin.index.engines.block.translation.side_indexes.proximity import (
     list_words,
     sort_words,
 )
-from tocsin.index.engines.block.translation.stemming import stem_words
-from tocsin.index.engines.block.translation.text_steps import STEM, apply_steps
+from tocsin.index.engines.block.translation.stand_ins.deriving import MAX_TEXT_BYTES, count_bytes
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared

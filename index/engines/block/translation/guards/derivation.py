@@ -35,8 +35,8 @@ from tocsin.index.engines.block.format.layout import (
     ScoreArrays,
 )
 from tocsin.index.engines.block.format.posting_offsets import decode_head
-from tocsin.index.engines.block.translation.facts import forget_terms, is_true, note_hits, note_terms
-from tocsin.index.engines.block.translation.stamps import CALLED, NEEDED
+from tocsin.index.engines.block.translation.guards.facts import forget_terms, is_true, note_hits, note_terms
+from tocsin.index.engines.block.translation.guards.stamps import CALLED, NEEDED
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel

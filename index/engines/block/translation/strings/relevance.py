@@ -25,9 +25,9 @@ from tocsin.index.engines.block.format.layout import (
     ScoreArrays,
 )
 from tocsin.index.engines.block.matching.chunks.translated_block import EVENTS, PENDING, TERMS
-from tocsin.index.engines.block.translation.facts import forget_terms, is_outside, is_true, note_hits, note_terms
-from tocsin.index.engines.block.translation.guards import OPAQUE, list_mentions
-from tocsin.index.engines.block.translation.string_tests import StringTables
+from tocsin.index.engines.block.translation.guards.derivation import OPAQUE, list_mentions
+from tocsin.index.engines.block.translation.guards.facts import forget_terms, is_outside, is_true, note_hits, note_terms
+from tocsin.index.engines.block.translation.strings.string_tests import StringTables
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 

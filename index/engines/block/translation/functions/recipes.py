@@ -12,8 +12,8 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.contract.arrays import Int32s, Int64s
-from tocsin.index.engines.block.translation.arithmetic import Formulas, Instruction, compile_formula
-from tocsin.index.engines.block.translation.text_steps import VARIANT_STEPS, compile_steps, find_language
+from tocsin.index.engines.block.translation.functions.arithmetic import Formulas, Instruction, compile_formula
+from tocsin.index.engines.block.translation.functions.text_steps import VARIANT_STEPS, compile_steps, find_language
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import Dictionary, DictionaryArrays
 from tocsin.index.primitives.columns.value_rows import value_rows

@@ -7,8 +7,8 @@ from collections.abc import Collection, Sequence
 import numpy as np
 
 from tocsin.index.contract.arrays import Int32s, Int64s
-from tocsin.index.engines.block.translation.arithmetic import Formulas, Instruction, Stack, inputs_of
-from tocsin.index.engines.block.translation.entry_table import SLOTS_PER_ENTRY, fill_slots
+from tocsin.index.engines.block.translation.entries.entry_table import SLOTS_PER_ENTRY, fill_slots
+from tocsin.index.engines.block.translation.functions.arithmetic import Formulas, Instruction, Stack, inputs_of
 from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.derivations import families
 from tocsin.index.events.derived_block import extend_block

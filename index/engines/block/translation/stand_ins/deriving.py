@@ -13,15 +13,15 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     TERMS,
     reserve,
 )
-from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, copy_term, log_derived
-from tocsin.index.engines.block.translation.arithmetic import append_result
-from tocsin.index.engines.block.translation.entry_table import find_entries
-from tocsin.index.engines.block.translation.fields import has_added_types, is_in_value, is_type_name
-from tocsin.index.engines.block.translation.inert_terms import is_inert
-from tocsin.index.engines.block.translation.pruning import MAX_KEY_BYTES, MAX_TERMS
-from tocsin.index.engines.block.translation.recipes import FIELDS, reads_fields
-from tocsin.index.engines.block.translation.string_tests import find_needle_hits, has_needle_groups
-from tocsin.index.engines.block.translation.text_steps import JOIN, append_texts
+from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, copy_term, log_derived
+from tocsin.index.engines.block.translation.entries.entry_table import find_entries
+from tocsin.index.engines.block.translation.entries.inert_terms import is_inert
+from tocsin.index.engines.block.translation.entries.pruning import MAX_KEY_BYTES, MAX_TERMS
+from tocsin.index.engines.block.translation.functions.arithmetic import append_result
+from tocsin.index.engines.block.translation.functions.fields import has_added_types, is_in_value, is_type_name
+from tocsin.index.engines.block.translation.functions.recipes import FIELDS, reads_fields
+from tocsin.index.engines.block.translation.functions.text_steps import JOIN, append_texts
+from tocsin.index.engines.block.translation.strings.string_tests import find_needle_hits, has_needle_groups
 from tocsin.index.primitives.columns.terms import find_key, home_slot
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND, copy_bytes

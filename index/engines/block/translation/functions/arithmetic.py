@@ -14,8 +14,8 @@ import numpy as np
 
 from tocsin.index.contract.arrays import Bools, Float64s, Int32s, Int64s
 from tocsin.index.engines.block.matching.chunks.term_lookup import read_content
-from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, append_number
-from tocsin.index.engines.block.translation.entry_table import find_entries
+from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, append_number
+from tocsin.index.engines.block.translation.entries.entry_table import find_entries
 from tocsin.index.events import derived_numbers
 from tocsin.index.events.derived_numbers import CODES, LAST_BINARY, WHOLE, apply_binary, apply_unary
 from tocsin.index.events.encoding import DOUBLE, INTEGER

@@ -12,10 +12,16 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.contract.arrays import Bools, Float64s, Int32s, Int64s
-from tocsin.index.engines.block.translation.appending import DECLINED
-from tocsin.index.engines.block.translation.arithmetic import FOUND, Instruction, inputs_of, run_formula, split_formula
-from tocsin.index.engines.block.translation.entry_table import find_entries
-from tocsin.index.engines.block.translation.formula_table import MAX_STEPS, FormulaTable
+from tocsin.index.engines.block.translation.entries.appending import DECLINED
+from tocsin.index.engines.block.translation.entries.entry_table import find_entries
+from tocsin.index.engines.block.translation.functions.arithmetic import (
+    FOUND,
+    Instruction,
+    inputs_of,
+    run_formula,
+    split_formula,
+)
+from tocsin.index.engines.block.translation.functions.formula_table import MAX_STEPS, FormulaTable
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Results
 from tocsin.index.events.column import Entries
 from tocsin.index.events.derivations import Family

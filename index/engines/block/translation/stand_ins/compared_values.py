@@ -10,9 +10,9 @@ import numpy as np
 from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.block.matching.chunks.term_lookup import read_number
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, KEY_BYTES, TERMS
-from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, add_truth
-from tocsin.index.engines.block.translation.recipes import Recipe
-from tocsin.index.engines.block.translation.text_steps import apply_steps
+from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, add_truth
+from tocsin.index.engines.block.translation.functions.recipes import Recipe
+from tocsin.index.engines.block.translation.functions.text_steps import apply_steps
 from tocsin.index.events.encoding import BOOLEAN
 from tocsin.index.primitives.columns.byte_rows import compare
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel

@@ -15,14 +15,14 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     TERMS,
     reserve,
 )
-from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, add_truth
-from tocsin.index.engines.block.translation.compared_values import add_comparisons
-from tocsin.index.engines.block.translation.deriving import derive_values
-from tocsin.index.engines.block.translation.entry_table import fill_slots
-from tocsin.index.engines.block.translation.near_words import add_near_truths
-from tocsin.index.engines.block.translation.recipes import NO_SOURCE, reads_fields
+from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, add_truth
+from tocsin.index.engines.block.translation.entries.entry_table import fill_slots
+from tocsin.index.engines.block.translation.functions.recipes import NO_SOURCE, reads_fields
 from tocsin.index.engines.block.translation.side_indexes.points import COORDINATES, NO_POINT, find_names, read_point
 from tocsin.index.engines.block.translation.side_indexes.shapes import list_shapes
+from tocsin.index.engines.block.translation.stand_ins.compared_values import add_comparisons
+from tocsin.index.engines.block.translation.stand_ins.deriving import derive_values
+from tocsin.index.engines.block.translation.stand_ins.near_words import add_near_truths
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _SERVED = -1

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 import numpy as np
 
 from tocsin.index.engines.block.matching.chunks.translated_block import KEY_BYTES, TERMS, reserve
-from tocsin.index.engines.block.translation.appending import DECLINED, DONE, NO_SPACE, append_term
-from tocsin.index.engines.block.translation.stemming import stem_words
+from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, append_term
+from tocsin.index.engines.block.translation.functions.stemming import stem_words
 from tocsin.index.events.derived_texts import STEMS
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.case_maps import MAX_GROWTH, map_case, reverse_text

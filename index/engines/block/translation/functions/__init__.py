@@ -1,0 +1,1 @@
+"""Computes functions inside kernels, one value at a time."""

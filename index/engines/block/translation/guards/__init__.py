@@ -1,0 +1,1 @@
+"""Finds the costly work that an event needs, from the cheap conditions of the postings."""

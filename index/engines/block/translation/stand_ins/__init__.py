@@ -1,0 +1,1 @@
+"""The kernels that stand in for evaluators."""

@@ -1,0 +1,1 @@
+"""Decides needles and patterns."""
