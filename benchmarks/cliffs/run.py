@@ -9,6 +9,7 @@ Command: ``python -m benchmarks.cliffs [CASE ...] [--rows 20] [--scale 1]``, or 
 from __future__ import annotations
 
 import argparse
+import os
 import sys
 from collections.abc import Iterable, Sequence
 
@@ -17,7 +18,6 @@ from benchmarks.cliffs.contrasts import CONTRASTS
 from benchmarks.cliffs.measure import Row
 from benchmarks.support import command
 from benchmarks.support.tables import format_figures, format_number
-from tocsin.index.api.warm_up.steps import warm_up
 
 CASES = {**CONTRASTS, **dict.fromkeys(tenants.NAMES, tenants.compare_tenants)}
 
@@ -25,7 +25,7 @@ CASES = {**CONTRASTS, **dict.fromkeys(tenants.NAMES, tenants.compare_tenants)}
 def main(argv: Sequence[str] | None = None) -> None:
     """Measure the cases, and print the worst ratios."""
     options = _parse_options(argv)
-    warm_up()  # until its kernels are loaded, a matcher answers from the oracle
+    os.environ["TOCSIN_COMPILE"] = "inline"  # or a matcher would answer from the oracle while kernels are missing
     rows: list[Row] = []
     for place, name in enumerate(options.cases, 1):
         own = list(CASES[name](name, options.scale))
