@@ -25,6 +25,7 @@ from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions import stems
 from tocsin.schemas.functions.geo import Point, distance
 from tocsin.schemas.functions.record_types import TYPED
+from tocsin.schemas.functions.words import split, unaccent
 from tocsin.schemas.records import Event
 
 WORDS = (
@@ -204,6 +205,28 @@ def test_a_point_in_a_string_gives_the_oracles_answer():
         ), value
 
 
+IN_CONTEXT = "aeiIk3+#.' \n\u0131İıé\u0301\u0307\u0323\u0345øæй\u0306\u05d0\u05b8デ・ｶﾞ\u1100\u1161가™\u00ad\U000e0080"
+"""Characters whose normal form, accents or words depend on their neighbours."""
+
+
+@pytest.mark.parametrize("seed", seeds(1, 10))
+def test_the_kernel_finds_the_oracles_words_in_any_text(seed):
+    rng = random.Random(seed)
+    texts = ["".join(rng.choices(IN_CONTEXT, k=rng.choice((2, 3, 6, 12, 90)))) for _ in range(40)]
+    texts += ["c+\u0131 \u0131l\u0131k", "İzmir'de cafe\u0301", "Café " * 20]
+    keywords = sorted({word for text in texts for word in split(text, signs=True) if len(word) < 5})
+    filters = [f"unaccent(t) = {literal(unaccent(text))}" for text in texts if text.isprintable()]
+    filters += [
+        f"t has {literal(word)}{option}" for word in rng.sample(keywords, 40) for option in ("", " ignore accents")
+    ]
+    records = [{"t": text} for text in texts]
+    matcher, events = opened(*filters), [decode_event(json.dumps(record).encode()) for record in records]
+    wanted = expected(numbered(map(parse_filter, filters)), events)
+    assert len(wanted) > 40
+    assert rows(matcher, scanned(matcher, records)) == rows(matcher, scanned(matcher, records)) == wanted
+    assert planned(matcher, scanned(matcher, records))[0].size[REQUESTS] == 0
+
+
 def test_much_text_goes_to_the_columns_and_scores_once():
     filters = ("t has any ('a', 'b' ^2)", "t has 'b a'", "t has 'b' within 0 words of 'a'")
     records = [{"t": "b a"}, {"t": "a " * deriving.MAX_TEXT_BYTES}, {"t": "b"}]
@@ -218,7 +241,7 @@ def test_a_word_is_stemmed_once_for_each_language(monkeypatch):
     monkeypatch.setattr(stems, "stem", stem := Mock(wraps=stems.stem))
     for text, count in (("zebras", 1), ("zebras lopen", 2), ("lopen zebras", 2)):
         assert len(rows(matcher, scanned(matcher, [{"t": text}]))) == count
-    stemmed = Counter(word for (text, _), _ in stem.call_args_list for word in text.split())
+    stemmed = Counter(word for call in stem.call_args_list for word in call.args[0].split())
     assert stemmed == {"zebras": 2, "lopen": 2}
 
 

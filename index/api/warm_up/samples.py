@@ -15,8 +15,9 @@ FILTERS = (
     "lower(a) = 'x' and b % 2 = 0",
     "a contains 'x' or a contains 'yz'",
     "t has 'x' or t glob 'x*y' or t ends with 'x'",
-    "n = 7 and any d where (e = 1) and * = 'z' or upper(t) ends with 'X'",
+    "n = 7 and any d where (e = 1 or e contains 'x') and * = 'z' or upper(t) ends with 'X'",
     "t has 'x' within 1 words of 'é' or count(a) = 2 or a is distinct from field(b)",
+    "upper(t) has 'x' within 1 words of 'é' or unaccent(upper(t)) has 'x'",  # words without a stand-in
     "p within 1 km of (1, 2) or b < field(n)",
     "to_number(b) % 2 = 0 or t matches '[a-z].+'",  # a function without a stand-in, beside a pattern for RE2
     "a = 'x' ^2 or flag = true",

@@ -45,7 +45,7 @@ from tocsin.index.engines.block.matcher import BlockMatcher
 from tocsin.index.engines.block.matching.chunks.spans import DEFAULT_WIDTHS
 from tocsin.index.engines.block.translation.evaluators.formula_batches import MIN_SHARING
 from tocsin.index.engines.block.translation.side_indexes.comparisons import contains_any
-from tocsin.index.engines.block.translation.translator import MANY_TRUTHS
+from tocsin.index.engines.block.translation.translator import FEW_MEMBERS, MANY_TRUTHS
 from tocsin.index.engines.keywords.engine import KEYWORD_ENGINES
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.events.decoding.block_builder import BlockBuilder
@@ -117,7 +117,7 @@ def _job_steps(engine: str, widths: Sequence[int]) -> list[Callable[[], None]]:
         return [stored, *small, _scan]
     top_k = [partial(_match_top_k, words) for words in widths]
     unshared = [partial(_match_unshared, words) for words in widths]
-    small += [partial(_with_index, _load_in_columns), _unfold_threshold, _match_formulas, _sift_truths]
+    small += [partial(_with_index, _load_in_columns), _unfold_threshold, _match_formulas, _drop_truths]
     return [*top_k, stored, partial(_with_index, _match_sorted), *small, *unshared, _scan]
 
 
@@ -179,14 +179,17 @@ def _unfold_threshold() -> None:
 
 def _match_formulas() -> None:
     """Match formulas that differ in a constant: over a derived attribute, and in a comparison."""
-    filters = [f"length(t) * {number} + b > 0 or b < field(b + {number})" for number in range(2, 2 + MIN_SHARING)]
+    filters = [
+        f"length(t) * {number} + b > 0 or b < field(b + {number})"
+        for number in range(2, 3 + max(MIN_SHARING, FEW_MEMBERS))
+    ]
     parts = BlockEngine().build([Subscription(text, parse_filter(text)) for text in filters])
     BlockEngine().open(parts).match(_block([{"t": ("x",), "b": (1,)}] * 2, 0))
 
 
-def _sift_truths() -> None:
-    """Match an element that satisfies many conditions."""
-    filters = [f"any a where (not b = {number})" for number in range(MANY_TRUTHS + 1)]
+def _drop_truths() -> None:
+    """Match an element that satisfies many conditions, which need the nested index."""
+    filters = [f"any a where (not b contains '{number}')" for number in range(MANY_TRUTHS + 1)]
     parts = BlockEngine().build([Subscription(text, parse_filter(text)) for text in filters])
     BlockEngine().open(parts).match(EventBlock.from_events([decode_event(b'{"a": [{}, {}]}')]))
 

@@ -79,11 +79,12 @@ class _Rewriter:
         return text_bytes("\0" + words.SEPARATOR.join(self._function(word.decode("utf-8", "surrogatepass"))))
 
 
-def _fold_word(word: str) -> list[str]:
-    folded = word_parts.fold_i(word)
+def fold_turkish(text: str) -> str:
+    """Return `word_parts.fold_i` of a text, whose characters `divide_text` then knows."""
+    folded = word_parts.fold_i(text)
     if not folded.isascii():
         learn_characters(folded)
-    return [folded]
+    return folded
 
 
 _SYLLABLES = [chr(code) for low, high in _SYLLABLE_BLOCKS for code in (*range(low, high, 64), high)]
@@ -91,7 +92,7 @@ _SYLLABLES = [chr(code) for low, high in _SYLLABLE_BLOCKS for code in (*range(lo
 add_variants = _Rewriter(words.variants, (*word_parts.TRIGGERS, *_SYLLABLES))
 """Replace each word in a result of `tocsin.index.primitives.text.tokeniser.join_words` by its `words.variants`."""
 
-fold_words = _Rewriter(_fold_word, "\u0131\u0307")
+fold_words = _Rewriter(lambda word: [fold_turkish(word)], "\u0131\u0307")
 """Fold the Turkish i in such a result, and leave its words whole."""
 
 

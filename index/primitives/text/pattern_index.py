@@ -17,18 +17,18 @@ import numpy.typing as npt
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows, UInt8s
 from tocsin.index.primitives.columns.memory_budget import charge
-from tocsin.index.primitives.jit.kernel import bundle, kernel
+from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.locks import synchronized
 from tocsin.index.primitives.text.case_maps import NO_MAP, CaseMap, fold_map, map_case
 from tocsin.index.primitives.text.patterns import PatternSet, SinglePatterns
-from tocsin.index.primitives.text.prefilter import Prefilter, build_prefilter, list_candidates
-from tocsin.index.primitives.text.substrings import HIT_BYTES, Int32s, Int64s
+from tocsin.index.primitives.text.prefilter import Prefilter, build_prefilter
+from tocsin.index.primitives.text.substrings import HIT_BYTES, Int32s, Int64s, search_needles
 from tocsin.index.primitives.text.wildcards import MATCH, NO_MATCH, UNDECIDED, is_wildcard_pattern, match_wildcards
 
 
 @bundle
 class PatternArrays(NamedTuple):
-    """What `find_patterns` reads: the patterns in UTF-8, whether each has only wildcards, and their prefilter."""
+    """What kernels read: the patterns in UTF-8, whether each has only wildcards, and their prefilter."""
 
     data: UInt8s
     offsets: Int64s
@@ -61,7 +61,7 @@ class PatternIndex:
     def confirm(
         self, candidates: Sequence[int], strings: Sequence[bytes], once: bool = False
     ) -> tuple[list[int], list[int]]:
-        """Match the candidates that `find_patterns` left undecided, in ascending order, each against its string.
+        """Match the candidates that `decide_wildcards` left undecided, in ascending order, each against its string.
 
         Return the index of the candidate and the pattern of each match. With ``once``, further matches of a pattern may
         be left out.
@@ -90,21 +90,29 @@ def _decoded(patterns: ByteRows) -> Iterator[str]:
     return map(bytes.decode, patterns)
 
 
-@kernel
-def find_patterns(patterns, scratch, group, text, start, stop, spare):  # type: ignore[no-untyped-def]
-    """Match ``text[start:stop]`` against the patterns of a group, which must have some.
+@inlined
+def find_literals(patterns, scratch, group, text, start, stop, spare):  # type: ignore[no-untyped-def]
+    """Search ``text[start:stop]`` for the literals of a group, which must have patterns. Return how many it has.
 
     ``scratch`` is a `tocsin.index.primitives.text.prefilter.PrefilterScratch`. The folded string is written to
     ``text[spare:]``, which needs space for a window of the substring search beyond it.
+    """
+    end = map_case(patterns.fold, text, start, stop, spare)
+    return search_needles(patterns.prefilter.literals, scratch.literals, group, text, spare, end)
+
+
+@kernel
+def decide_wildcards(patterns, scratch, candidates, text, start, stop):  # type: ignore[no-untyped-def]
+    """Match ``text[start:stop]`` against those of the prefilter's ``candidates`` that have only wildcards.
 
     Returns
     -------
     matched, count
         ``scratch.candidate[:matched]`` match. The candidates from there to ``count`` are for `PatternIndex.confirm`.
     """
-    end, candidate = map_case(patterns.fold, text, start, stop, spare), scratch.candidate
+    candidate = scratch.candidate
     matched = count = np.int64(0)
-    for i in range(list_candidates(patterns.prefilter, scratch, group, text, spare, end)):
+    for i in range(candidates):
         place, verdict = candidate[i], np.int64(UNDECIDED)
         if place >= 0 and patterns.is_wildcard[place]:
             first, last = patterns.offsets[place], patterns.offsets[place + 1]

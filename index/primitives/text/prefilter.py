@@ -2,6 +2,7 @@
 
 Each pattern is listed under the literals of one of its clauses, the one least likely to occur. One substring search
 finds all literals in a string. A pattern listed under one of them is a candidate if its other clauses hold too.
+A caller that needs fewer patterns than are listed there can have just those tested against the literals.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ from tocsin.index.primitives.columns.terms import text_bytes
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.literals import required_literals
 from tocsin.index.primitives.text.needle_table import NeedleTable
-from tocsin.index.primitives.text.substrings import Int32s, Int64s, NeedleScratch, is_found, search_needles
+from tocsin.index.primitives.text.patterns import SLOW_GROUP_SIZE
+from tocsin.index.primitives.text.substrings import Int32s, Int64s, NeedleScratch, is_found
 
 BUCKET_SIZE = 1024
 """Consecutive patterns of a group form buckets of this size."""
@@ -38,8 +40,10 @@ class Prefilter(NamedTuple):
         The clauses of each pattern, and the literals of each clause.
     listed_start, listed
         The patterns that are listed under each literal.
-    bucket, unfiltered
-        int32: the bucket of each pattern; for each group, the bucket of its patterns that require no literal, or -1.
+    group, bucket
+        int32 [patterns]: those of each pattern.
+    unfiltered, unfiltered_sets
+        int32 [groups]: the bucket of its patterns that require no literal, or -1; and the most RE2 sets that they fill.
     most
         See `MAX_CANDIDATES`.
     """
@@ -50,8 +54,10 @@ class Prefilter(NamedTuple):
     literal: Int32s
     listed_start: Int64s
     listed: Int32s
+    group: Int32s
     bucket: Int32s
     unfiltered: Int32s
+    unfiltered_sets: Int32s
     most: int
 
 
@@ -99,7 +105,9 @@ def build_prefilter(group: Int32s, patterns: Iterable[str]) -> tuple[Prefilter, 
         bucket[members] = place
     literals = NeedleTable.build(literal_group, rows)
     listed = _postings(clause_start, literal_start, literal, np.diff(rows.offsets))
-    return Prefilter(literals, clause_start, literal_start, literal, *listed, bucket, without, MAX_CANDIDATES), buckets
+    sets = (-(-np.bincount(group[~has_literal], minlength=len(without)) // SLOW_GROUP_SIZE)).astype(np.int32)
+    by_pattern = clause_start, literal_start, literal, *listed, np.array(group, np.int32), bucket
+    return Prefilter(literals, *by_pattern, without, sets, MAX_CANDIDATES), buckets
 
 
 def _parse(group: Int32s, patterns: Iterable[str]) -> tuple[Int64s, Int64s, Int32s, Int32s, ByteRows]:
@@ -133,29 +141,52 @@ def _postings(clause_start: Int64s, literal_start: Int64s, literal: Int32s, leng
     return starts_of(np.bincount(key, minlength=len(length)), len(length)), listed
 
 
+@inlined
+def count_listed(prefilter, scratch, group, found):  # type: ignore[no-untyped-def]
+    """Return the work of `list_candidates` and of matching its results: the listed patterns, and the RE2 sets."""
+    total = np.int64(prefilter.unfiltered_sets[group])
+    for literal in scratch.literals.found[:found]:
+        total += prefilter.listed_start[literal + 1] - prefilter.listed_start[literal]
+    return total
+
+
 @kernel
-def list_candidates(prefilter, scratch, group, text, start, stop):  # type: ignore[no-untyped-def]
-    """Write the candidates for the case-folded ``text[start:stop]`` to ``scratch.candidate``; return their number.
+def list_candidates(prefilter, scratch, group, found):  # type: ignore[no-untyped-def]
+    """Write the candidates of a string in which literals were ``found`` to ``scratch.candidate``; return their number.
 
     A candidate is a pattern, or the complement ``~b`` of a bucket b to match as a whole.
     """
     n = np.int64(0)
-    for hit in range(search_needles(prefilter.literals, scratch.literals, group, text, start, stop)):
-        literal = scratch.literals.found[hit]
+    for literal in scratch.literals.found[:found]:
         for i in range(prefilter.listed_start[literal], prefilter.listed_start[literal + 1]):
-            pattern = prefilter.listed[i]
-            bucket = prefilter.bucket[pattern]
-            if (
-                scratch.crowd[bucket] <= prefilter.most
-                and _all_clauses_hold(prefilter, scratch.literals, pattern)
-                and not scratch.is_candidate[pattern]
-            ):
-                scratch.is_candidate[pattern], scratch.candidate[n] = True, pattern
-                scratch.crowd[bucket] += 1
-                n += 1
+            n = _add_candidate(prefilter, scratch, prefilter.listed[i], n)
     n = _replace_crowds(prefilter, scratch, n)
     if prefilter.unfiltered[group] >= 0:
         scratch.candidate[n] = ~prefilter.unfiltered[group]
+        n += 1
+    return n
+
+
+@kernel
+def choose_candidates(prefilter, scratch, group, count):  # type: ignore[no-untyped-def]
+    """Do as `list_candidates`, but consider only the first ``count`` patterns in ``scratch.candidate``."""
+    n = np.int64(0)
+    for pattern in scratch.candidate[:count]:
+        if prefilter.group[pattern] == group:
+            n = _add_candidate(prefilter, scratch, pattern, n)
+    return _replace_crowds(prefilter, scratch, n)
+
+
+@inlined
+def _add_candidate(prefilter, scratch, pattern, n):  # type: ignore[no-untyped-def]
+    bucket = prefilter.bucket[pattern]
+    if (
+        scratch.crowd[bucket] <= prefilter.most
+        and _all_clauses_hold(prefilter, scratch.literals, pattern)
+        and not scratch.is_candidate[pattern]
+    ):
+        scratch.is_candidate[pattern], scratch.candidate[n] = True, pattern
+        scratch.crowd[bucket] += 1
         n += 1
     return n
 

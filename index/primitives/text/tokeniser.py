@@ -105,7 +105,7 @@ def join_words(keys: ByteRows, signs: bool = False, across_dots: bool = False) -
 
     With ``across_dots``, a middle dot between Katakana does not end a word.
     """
-    normal = transform(keys, (lambda text: join_katakana(_prepare(text))) if across_dots else _prepare, lower=True)
+    normal = transform(keys, prepare_across_dots if across_dots else _prepare, lower=True)
     data, offsets = np.empty(2 * len(normal.data), np.uint8), np.empty(len(keys) + 1, np.int64)
     _join_rows(word_rules(), normal.data, normal.offsets, signs, data, offsets)
     return ByteRows(data[: offsets[-1]], offsets)
@@ -117,6 +117,11 @@ def word_spans(joined: ByteRows) -> tuple[Spans, Int64s]:
     first = np.empty(len(joined) + 1, np.int64)
     _find_words(joined.data, joined.offsets, start, stop, first)
     return Spans(joined.data, start[: first[-1]], stop[: first[-1]]), first
+
+
+def prepare_across_dots(text: str) -> str:
+    """Return what `join_text` needs: the prepared text, without the middle dots between Katakana."""
+    return join_katakana(_prepare(text))
 
 
 def _prepare(text: str) -> str:

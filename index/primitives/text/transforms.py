@@ -82,17 +82,25 @@ def _copy_ascii(data, lower, out):  # type: ignore[no-untyped-def]
 
 @kernel
 def _find_runs(data, offsets, start, stop):  # type: ignore[no-untyped-def]
-    """List the runs of non-ASCII characters, each with the character before it, to which an accent may belong."""
+    """List the results of `find_run` in all rows, and return their number."""
     n = 0
     for row in range(len(offsets) - 1):
-        first, end = offsets[row] + KIND_BYTES, offsets[row + 1]
-        at = _skip(data, first, end, False)
-        while at < end:
-            start[n] = at - np.int64(at > first and data[at - 1] > _SPACE)
-            stop[n] = _skip(data, at, end, True)
-            at = _skip(data, stop[n], end, False)
-            n += 1
+        first, end = np.int64(offsets[row] + KIND_BYTES), np.int64(offsets[row + 1])
+        begin, at = find_run(data, first, first, end)
+        while begin < at:
+            start[n], stop[n], n = begin, at, n + 1
+            begin, at = find_run(data, first, at, end)
     return n
+
+
+@inlined
+def find_run(data, first, at, end):  # type: ignore[no-untyped-def]
+    """Return the next run of non-ASCII characters from ``at`` on in ``data[first:end]``, or else ``end`` twice.
+
+    A run includes the character before it, to which an accent may belong.
+    """
+    at = _skip(data, at, end, False)
+    return at - np.int64(first < at < end and data[at - 1] > _SPACE), _skip(data, at, end, True)
 
 
 @inlined

@@ -82,7 +82,7 @@ class BlockSearcher:
         self._chunks: dict[tuple[int, Route, SegmentGroups | None], ChunkSteps] = {}
         # Only score programs and leaves that add up several weights search an event's terms.
         self._always_sort = len(segment.arrays.scores.clause_owner) > 0 or segment.tables.has_derived
-        self._translator = Translator(segment.tables, self.scratch.stemmer)
+        self._translator = Translator(segment.tables, self.scratch.converter)
         self._term_bits = np.zeros(segment.terms, np.uint32)
         for evaluator in segment.tables.evaluators:
             self._term_bits[np.asarray(evaluator.rows, np.int64) - 1] = UNLISTED

@@ -12,7 +12,7 @@ from tocsin.index.engines.block.matching.traversal.hits import HitBuffer, Hits, 
 from tocsin.index.engines.block.matching.traversal.steps import Width
 from tocsin.index.engines.block.matching.traversal.workspace import Workspace
 from tocsin.index.engines.block.simd import allocation
-from tocsin.index.engines.block.translation.functions.stemming import Stemmer
+from tocsin.index.engines.block.translation.functions.word_cache import WordConverter
 from tocsin.index.primitives.jit.addresses import Slot
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.search.groups import NO_RANKS
@@ -46,7 +46,7 @@ class SharedScratch:
     def __init__(self) -> None:
         self.workspace, self.translation = Workspace(), Translation()
         self.translated, self.no_ranks = Slot(self.translation.block), prepared(NO_RANKS)
-        self.stemmer = Stemmer(self.translated)
+        self.converter = WordConverter(self.translated)
         self.widths: dict[int, Width] = {words: prepared(Width((0,) * words)) for words in DEFAULT_WIDTHS}
         self._hit_spaces: dict[int, HitSpace] = {}
         self._heaps: dict[int, Slot[TopKHeaps]] = {}

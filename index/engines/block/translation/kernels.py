@@ -28,7 +28,7 @@ from tocsin.index.engines.block.translation.entries.appending import (
 from tocsin.index.engines.block.translation.entries.inert_terms import is_inert
 from tocsin.index.engines.block.translation.functions.counts import read_count, tally_items
 from tocsin.index.engines.block.translation.functions.text_steps import append_texts
-from tocsin.index.engines.block.translation.guards.derivation import apply_guards
+from tocsin.index.engines.block.translation.guards.checks import apply_guards
 from tocsin.index.engines.block.translation.guards.stamps import (
     CALLED,
     EVERY_EVENT,
@@ -100,7 +100,7 @@ def complete_block(tables, scratch, is_last, translated):  # type: ignore[no-unt
     If the block has the results of all its evaluators, the call ``is_last``, and groups the entries and the hits.
     """
     size = translated.size
-    if not find_pattern_hits(tables.strings, scratch, translated):
+    if not find_pattern_hits(tables, scratch, translated):
         return False
     if is_last:
         _group_block(translated)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import cached_property
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -27,23 +26,21 @@ from tocsin.index.engines.block.translation.evaluators.documents import Document
 from tocsin.index.engines.block.translation.functions.arithmetic import Stack
 from tocsin.index.engines.block.translation.functions.counts import TALLY
 from tocsin.index.engines.block.translation.functions.recipes import Recipes, text_recipe
-from tocsin.index.engines.block.translation.functions.stemming import StemCache
 from tocsin.index.engines.block.translation.functions.text_steps import FOLD, LOWER
-from tocsin.index.engines.block.translation.guards.derivation import CHEAP, Guards, derive_guards
+from tocsin.index.engines.block.translation.functions.word_cache import WordCache
+from tocsin.index.engines.block.translation.guards.checks import Survivors
+from tocsin.index.engines.block.translation.guards.derivation import Guards, derive_guards
 from tocsin.index.engines.block.translation.guards.facts import Facts
-from tocsin.index.engines.block.translation.guards.row_evaluators import (
-    evaluators_of_rows,
-    guard_needles,
-    guard_truths,
-    number_patterns,
-)
+from tocsin.index.engines.block.translation.guards.members import Members, guard_needles, number_members
+from tocsin.index.engines.block.translation.guards.programs import Programs
 from tocsin.index.engines.block.translation.guards.stamps import EVERY_EVENT, FIRST_ARRAY, UNKNOWN_STRUCTURE
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator
 from tocsin.index.engines.block.translation.side_indexes.lookup import SideIndexes
 from tocsin.index.engines.block.translation.side_indexes.shapes import Shapes, no_shapes
 from tocsin.index.engines.block.translation.stand_ins.compared_values import SPAN_COLUMNS, Comparisons
+from tocsin.index.engines.block.translation.stand_ins.element_conditions import Conditions, allocate_facts
 from tocsin.index.engines.block.translation.stand_ins.near_words import NearScratch, NearTables, no_near_tables
-from tocsin.index.engines.block.translation.strings.relevance import Mentions
+from tocsin.index.engines.block.translation.strings.relevance import list_pattern_postings
 from tocsin.index.engines.block.translation.strings.string_tests import StringTables, StringTests
 from tocsin.index.events.name_table import NameTable, seeded_table
 from tocsin.index.events.projection import Projection
@@ -82,8 +79,10 @@ class Tables(NamedTuple):
     trigger_start, trigger
         The evaluators that a value or node of each attribute calls for. More lists follow: the evaluators that every
         event needs, those for an event of unknown structure, and those for several elements at each path.
-    leader
-        int32 [evaluators that Python calls]: the first evaluator with the same ``run``.
+    leader, leader_stop
+        int32 [evaluators that Python calls]: the first evaluator with the same ``run``, and the end of those.
+    members, sizes
+        The members of the evaluators, and int64 [evaluators]: how many each has.
     is_untriggered, has_untriggered
         bool [evaluators]: whether any event needs the evaluator if a guard holds; and whether there is such a one.
     count_path, count_attribute
@@ -95,10 +94,12 @@ class Tables(NamedTuple):
     shapes_evaluator, near_evaluator, compare_evaluator
         The evaluators of the predicates in ``shapes``, ``near`` and ``comparisons``, or -1. The first is followed by
         those of the further sources of points.
+    mentions
+        See `tocsin.index.engines.block.translation.strings.relevance`.
     was_served
         bool [evaluators]: whether a kernel has ever stood in for each. It is the only array that changes.
     match_depth
-        See `Sizes`.
+        See `Sizes`. It covers the ``conditions`` too.
     """
 
     names: NameTable
@@ -116,6 +117,9 @@ class Tables(NamedTuple):
     trigger_start: Int64s
     trigger: Int32s
     leader: Int32s
+    leader_stop: Int32s
+    members: Members
+    sizes: Int64s
     is_untriggered: Bools
     has_untriggered: bool
     count_path: Int32s
@@ -133,7 +137,8 @@ class Tables(NamedTuple):
     near: NearTables
     compare_evaluator: int
     comparisons: Comparisons
-    mentions: Mentions
+    conditions: Conditions
+    mentions: Programs
     was_served: Bools
     match_depth: int
 
@@ -163,7 +168,7 @@ class TranslationScratch(NamedTuple):
     request_stop, shape_rows, frames
         int32, for grouping requests by evaluator, for the shapes around a point, and for nested match programs.
     verdicts
-        int64: an even clock, and a stamp for each list of `Mentions`. The clock as a stamp says that none of the list's
+        int64: an even clock, and a stamp for each list of mentions. The clock as a stamp says that none of the list's
         postings can match the current event, and the next number that one may.
     """
 
@@ -178,10 +183,12 @@ class TranslationScratch(NamedTuple):
     needles: NeedleScratch
     patterns: PrefilterScratch
     facts: Facts
+    element_facts: Facts
+    survivors: Survivors
     stack: Stack
     near: NearScratch
     confirm: Callback
-    stems: StemCache
+    words: WordCache
     spans: Int64s
     request_stop: Int32s
     shape_rows: Int32s
@@ -189,7 +196,7 @@ class TranslationScratch(NamedTuple):
     verdicts: Int64s
 
     @classmethod
-    def of(cls, tables: Tables, confirm: Callback, stems: StemCache) -> TranslationScratch:
+    def of(cls, tables: Tables, confirm: Callback, words: WordCache) -> TranslationScratch:
         """Allocate the scratch space for a segment."""
         attributes, evaluators, strings = len(tables.null_row), len(tables.guards.is_unguarded), tables.strings
         tests = len(strings.patterns.is_wildcard) + len(strings.needles.offsets) - 1
@@ -203,10 +210,12 @@ class TranslationScratch(NamedTuple):
             NeedleScratch.of(strings.needles),
             PrefilterScratch.of(strings.patterns.prefilter),
             Facts.allocate(tables.guards.first_in if evaluators or tests else 0, tests, tables.rows),
+            allocate_facts(tables.conditions),
+            Survivors.allocate(len(tables.members.evaluator)),
             Stack.allocate(),
             NearScratch.of(tables.near),
             confirm,
-            stems,
+            words,
             np.zeros((len(tables.comparisons.start), SPAN_COLUMNS), np.int64),
             *(np.empty(size, np.int32) for size in (evaluators, len(tables.shapes.arrays.row), tables.match_depth)),  # type: ignore[arg-type]
             np.zeros(len(tables.mentions.start), np.int64),
@@ -266,18 +275,13 @@ class SegmentTables:
         of_texts = (*recipes, *filter(None, map(text_recipe, searched)))
         self.languages = {ordinal[one.name]: one.language for one in of_texts if one.language}
 
-        owner = np.full(len(every) + 1, CHEAP, np.int32)  # the last is for predicates without an attribute
-        for number, evaluator in enumerate(self.evaluators):
-            owner[[ordinal[name] for name in evaluator.attributes]] = number
-        tests, count = number_patterns(parts, owner, len(self.evaluators))
-        self.strings = StringTests(parts, 1 + len(parts["term_tags"]) + len(parts["exists_attribute"]), tests)
         rows = load_group(PredicateArrays, parts)
-        has_rows = count or len(parts["needle_attribute"])
-        row_evaluator = evaluators_of_rows(parts, rows, owner, tests) if has_rows else np.zeros(0, np.int32)
-        for number, evaluator in enumerate(self.evaluators):
-            row_evaluator[np.asarray(evaluator.rows, np.int64)] = number
+        members, tests = number_members(parts, rows, self.evaluators, ordinal)
+        self.strings = StringTests(parts, 1 + len(parts["term_tags"]) + len(parts["exists_attribute"]), tests)
         postings, scores = load_group(PostingArrays, parts), load_group(ScoreArrays, parts)
-        guards = derive_guards(rows, postings, scores, row_evaluator, count, self.strings.tables.first_needle)
+        first_needle = self.strings.tables.first_needle
+        guards = derive_guards(rows, postings, scores, members.of_row, members.evaluator, first_needle)
+        count = len(guards.is_unguarded)
         called, is_untriggered = _list_triggers(self.evaluators, ordinal, guards.is_unguarded)
         called += [(tested, tests.item(tested)) for tested in np.flatnonzero(tests >= len(self.evaluators)).tolist()]
         counts = np.full((2, count), -1, np.int32)
@@ -294,12 +298,17 @@ class SegmentTables:
         sole_row[[ordinal[path] for path in soles]] = terms.exists_row[list(soles.values())]
         leaders: dict[object, int] = {}
         leader = [leaders.setdefault(evaluator.run, number) for number, evaluator in enumerate(self.evaluators)]
+        stops = {first: number + 1 for number, first in enumerate(leader)}
+        table, mentions = seeded_table(every, 0), list_pattern_postings(rows, postings, scores, self.strings.tables)
+        conditions = Conditions.without_elements(table, terms, mentions)
+        if side and side.elements and side.elements.index:
+            conditions = Conditions.of(leaders[side.elements.evaluators[0].run], side.elements.index, ordinal)
         steps = [*variant_steps.tolist(), *(recipe.steps for recipe in (*recipes, *compared))]
         shapes, near = (side.shapes, side.near) if side else (None, None)
         near_tables = NearTables.of(near.predicates, searched, ordinal) if near else no_near_tables()
         self.tables = prepared(
             Tables(
-                seeded_table(every, 0),
+                table,
                 terms,
                 variant_start,
                 variant_steps,
@@ -314,13 +323,16 @@ class SegmentTables:
                 trigger_start,
                 trigger,
                 np.array(leader, np.int32),
+                np.array([stops[first] for first in leader], np.int32),
+                members if len(members.row) else members._replace(of_row=members.row),
+                np.bincount(members.evaluator),
                 is_untriggered,
                 bool(is_untriggered.any()),
                 counts[0],
                 counts[1],
                 len(self.evaluators),
                 guards,
-                guard_needles(parts, row_evaluator, self.strings.tables.first_needle, sole_row),
+                guard_needles(parts, members.of_row, first_needle, sole_row),
                 rows,
                 CellBounds.of(rows) if derived.evaluators else NO_CELL_BOUNDS,
                 self.strings.tables,
@@ -331,13 +343,12 @@ class SegmentTables:
                 near_tables,
                 leaders[side.compared.evaluator.run] if side and side.compared else -1,
                 Comparisons.of(comparisons, ordinal),
-                Mentions.of(rows, postings, scores, self.strings.tables),
+                conditions,
+                mentions,
                 np.zeros(count, np.bool_),
-                Sizes(*parts["sizes"].tolist()).match_depth,
+                max(Sizes(*parts["sizes"].tolist()).match_depth, conditions.match_depth),
             )
         )
-        self._parts = parts
-        self._row_evaluator = row_evaluator if side else None
         self.families = ComputedFamilies(derived, self.tables.was_served)
         plain = {name for name in names if parse_derivation(name) is None and fields_prefix(name) is None}
         plain -= {names[attribute] for attribute in soles.values()}
@@ -350,12 +361,6 @@ class SegmentTables:
         )
         has_unscanned_paths = self.projection.paths != self.projection.scanned_paths
         self.reads_documents = has_unscanned_paths or any(evaluator.reads_documents for evaluator in self.evaluators)
-
-    @cached_property
-    def truth_guards(self) -> Guards:
-        """The guards of each record predicate. Few segments ever need them."""
-        assert self._row_evaluator is not None
-        return prepared(guard_truths(self._parts, self._row_evaluator, [one.rows for one in self.evaluators]))
 
     @property
     def may_widen(self) -> bool:

@@ -15,7 +15,7 @@ from tocsin.index.contract.arrays import load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import MATCH_ALL, PostingArrays, PredicateArrays, ScoreArrays
 from tocsin.index.engines.block.translation.guards.derivation import CHEAP, derive_guards
-from tocsin.index.engines.block.translation.guards.row_evaluators import evaluators_of_rows
+from tocsin.index.engines.block.translation.guards.members import assign_rows
 from tocsin.index.engines.block.translation.side_indexes.evaluator import projection_of
 from tocsin.index.engines.block.translation.side_indexes.lookup import SideIndexes
 from tocsin.index.events.projection import Projection
@@ -28,14 +28,15 @@ def project_by_value(parts: Parts, side: SideIndexes | None, attribute: str, val
     reads = [projection_of([name]) for name in names]
     owner = np.array([*(CHEAP if name == attribute else n for n, name in enumerate(names)), CHEAP], np.int32)
     rows = load_group(PredicateArrays, parts)
-    reader = evaluators_of_rows(parts, rows, owner, owner)
+    reader = assign_rows(parts, rows, owner, owner[parts["pattern_attribute"]])
     if side is not None:
         own = [(evaluator.rows, evaluator.reads) for evaluator in side.evaluators]
         tests = [*side.plan.nulls.items(), *side.plan.objects.items()]  # these share an evaluator, but not their paths
         for decided, read in (*own, *(([row], Projection(paths=frozenset([path]))) for path, row in tests)):
             reader[np.asarray(decided, np.int64)] = len(reads)
             reads.append(read)
-    guards = derive_guards(rows, load_group(PostingArrays, parts), load_group(ScoreArrays, parts), reader, len(reads))
+    postings, scores = load_group(PostingArrays, parts), load_group(ScoreArrays, parts)
+    guards = derive_guards(rows, postings, scores, reader, np.arange(len(reads), dtype=np.int32))
 
     terms, by_value = Dictionary.of(parts, "term"), defaultdict[object, list[Projection]](list)
     shared = [reads[number] for number in np.flatnonzero(guards.is_unguarded)]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import Protocol
 
@@ -20,10 +20,11 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
 )
 from tocsin.index.engines.block.translation import kernels
 from tocsin.index.engines.block.translation.entries.pruning import needs_pruning, prune_values
-from tocsin.index.engines.block.translation.functions.stemming import Stemmer
+from tocsin.index.engines.block.translation.functions.word_cache import WordConverter
+from tocsin.index.engines.block.translation.guards.batches import keep_survivors, list_batch
+from tocsin.index.engines.block.translation.guards.checks import TOO_MANY
 from tocsin.index.engines.block.translation.guards.stamps import STATES
 from tocsin.index.engines.block.translation.side_indexes import truths
-from tocsin.index.engines.block.translation.sifting import sift_truths
 from tocsin.index.engines.block.translation.strings.string_tests import StringTests
 from tocsin.index.engines.block.translation.tables import SegmentTables, TranslationScratch
 from tocsin.index.events.block_arrays import BlockArrays
@@ -43,7 +44,10 @@ The unit is the extra work of decoding all fields of one event at once.
 """
 
 MANY_TRUTHS = 64
-"""With more true predicates than this for each event, those whose guards fail are dropped."""
+"""With more true predicates than this for each event, those that do not survive are dropped."""
+
+FEW_MEMBERS = 4
+"""An evaluator with at most this many members decides them all."""
 
 
 class Coverage(Protocol):
@@ -61,10 +65,10 @@ class Coverage(Protocol):
 class Translator:
     """Translates blocks for one segment. One thread may use it at a time, with the same slots in every call."""
 
-    def __init__(self, segment: SegmentTables, stemmer: Stemmer) -> None:
+    def __init__(self, segment: SegmentTables, converter: WordConverter) -> None:
         self._segment, self._tables, self._paths = segment, segment.tables, segment.projection.paths
-        self._confirmer, stems = _Confirmer(segment.strings), stemmer.open_cache(segment.languages)
-        self._scratch = prepared(TranslationScratch.of(segment.tables, callback_of(self._confirmer), stems))
+        self._confirmer, words = _Confirmer(segment.strings), converter.open_cache(segment.languages)
+        self._scratch = prepared(TranslationScratch.of(segment.tables, callback_of(self._confirmer), words))
         self._confirmer.row_hit = self._scratch.row_entry
         self._bound: tuple[object, Call] | None = None
         self._rescan_cost = 0
@@ -129,6 +133,7 @@ class Translator:
             rest = batches.serve(block, event, evaluator, results)
             event, evaluator = event[rest], evaluator[rest]
         for number, events in _group_requests(evaluator, event):
+            results.running = number, self._tables.leader_stop.item(number)
             self._segment.evaluators[number].run(block, events, results)
 
 
@@ -161,15 +166,40 @@ def _group_requests(evaluator: Int32s, event: Int64s) -> list[tuple[int, Int64s]
 
 
 class _Results:
-    """See `tocsin.index.engines.block.translation.side_indexes.evaluator.Results`."""
+    """See `tocsin.index.engines.block.translation.side_indexes.evaluator.Results`.
+
+    Attributes
+    ----------
+    running
+        The start and the end of the numbers of the evaluators that are being called, if any is.
+    """
 
     def __init__(self, segment: SegmentTables, scratch: TranslationScratch, translation: Translation) -> None:
         self._segment, self._tables, self._scratch = segment, segment.tables, scratch
         self._translation, self._truths = translation, 0
+        self.running: tuple[int, int] | None = None
+
+    def batch_survivors(self, events: Int64s) -> Iterator[tuple[Int64s, Int32s | None]]:
+        assert self.running is not None
+        tables, evaluator = self._tables, self._segment.evaluators[self.running[0]]
+        members = len(evaluator.attributes) + len(evaluator.rows)
+        while len(events) and members > FEW_MEMBERS:
+            size, count = list_batch(
+                tables, self._scratch, *self.running, events, members // 2, self._translation.block
+            )
+            if count == TOO_MANY or count > members // 2:
+                break
+            if count:
+                yield events[:size], np.unique(tables.members.place[self._scratch.survivors.listed[:count]])
+            events = events[size:]
+        if len(events):
+            yield events, None
 
     def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
-        if len(rows) > MANY_TRUTHS * len(event):
-            start, rows = self._sift(event, start, rows)
+        if self.running and len(rows) > MANY_TRUTHS * len(event):
+            found, start, rows = (event, start, rows), np.empty_like(start), np.empty_like(rows)
+            keep_survivors(self._tables, self._scratch, *self.running, *found, start, rows, self._translation.block)
+            rows = rows[: start[len(event)]]
         size = self._translation.block.size
         before = size.item(TERMS)
         while not kernels.add_truths(self._scratch, event, start, rows, self._translation.block):
@@ -187,12 +217,6 @@ class _Results:
         if size.item(EVENTS) == 1 and needs_pruning(self._translation.block):
             self.decide_patterns(is_last=False)
             prune_values(self._translation.block, first_term, first_entry)
-
-    def _sift(self, event: Int32s, start: Int64s, rows: Int32s) -> tuple[Int64s, Int32s]:
-        kept_start, kept = np.empty_like(start), np.empty_like(rows)
-        arguments = self._segment.truth_guards, self._tables.rows, self._scratch.facts, self._translation.block
-        sift_truths(*arguments, event, start, rows, kept_start, kept)
-        return kept_start, kept[: kept_start[len(event)]]
 
     def decide_patterns(self, is_last: bool) -> None:
         """Call `kernels.complete_block` until it has enough space."""

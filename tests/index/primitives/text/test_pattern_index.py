@@ -13,7 +13,7 @@ from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.memory_budget import BudgetExceeded, MemoryBudget
 from tocsin.index.primitives.text import literals, patterns, prefilter
 from tocsin.index.primitives.text.literals import required_literals
-from tocsin.index.primitives.text.pattern_index import PatternIndex, find_patterns
+from tocsin.index.primitives.text.pattern_index import PatternIndex, decide_wildcards, find_literals
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Glob
 from tocsin.schemas.functions.patterns import compile_pattern
@@ -33,7 +33,9 @@ def candidates(index, text, group=0):
         index.scratch = prefilter.PrefilterScratch.of(index.arrays.prefilter)
     size = len(text.encode())
     data = np.frombuffer(bytearray(text.encode().ljust(4 * size + 8)), np.uint8)
-    matched, count = find_patterns(index.arrays, index.scratch, group, data, 0, size, size)
+    literals = find_literals(index.arrays, index.scratch, group, data, 0, size, size)
+    listed = prefilter.list_candidates(index.arrays.prefilter, index.scratch, group, literals)
+    matched, count = decide_wildcards(index.arrays, index.scratch, listed, data, 0, size)
     return index.scratch.candidate[:matched].tolist(), index.scratch.candidate[matched:count].tolist()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import accumulate, compress
 from operator import itemgetter
@@ -18,7 +19,6 @@ from tocsin.index.events.any_field import group_by_depth, with_fields
 from tocsin.index.events.column import Entries, Texts
 from tocsin.index.events.derivations import Family, families
 from tocsin.index.events.derived_columns import iter_columns
-from tocsin.index.events.derived_texts import COMPILED, STEMS
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.one_event import MAX_ATTRIBUTES, read_values
@@ -26,9 +26,8 @@ from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.terms import value_bytes
 from tocsin.index.primitives.columns.value_rows import number_rows
-from tocsin.index.primitives.text.characters import learn_characters
 from tocsin.schemas.expression import COUNT
-from tocsin.schemas.semantics.logic.attribute_names import base_name, count_path, fields_prefix, parse_derivation
+from tocsin.schemas.semantics.logic.attribute_names import count_path, fields_prefix, parse_derivation
 
 
 class DerivedAttributes:
@@ -145,15 +144,25 @@ def _ordinals_of(family: Family, ordinals: Mapping[str, int]) -> Int32s:
 
 
 def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s, results: Results) -> None:
-    """Use the columns of the whole block if most events need them, because other segments can share those."""
     block.used_families.append((family,))
+    for batch, places in [(events, None)] if family in block.columns else results.batch_survivors(events):
+        if places is None:
+            _add_members(family, ordinals, block, batch, len(batch) == len(events), results)
+        else:
+            names, args = zip(*((family.names[place], family.args[place]) for place in places.tolist()), strict=True)
+            _add_members(replace(family, names=names, args=args), ordinals[places], block, batch, False, results)
+
+
+def _add_members(
+    family: Family, ordinals: Int32s, block: EventBlock, events: Int64s, is_whole: bool, results: Results
+) -> None:
+    """Add a family's values. If this ``is_whole`` of an evaluator's work, other events may get theirs too.
+
+    The columns of the whole block are used if most events need them, because other segments can share those.
+    """
     if block.size == 1 and _add_few_values(family, ordinals, block, results):
-        # As columns would, so that the kernel need not decline the next such text.
-        if family.function in COMPILED or family.function == STEMS:
-            values = read_values(block, base_name(family.names[0])) or ()
-            learn_characters("".join(value for value, _ in values if isinstance(value, str)))
         return
-    if family in block.columns or 2 * len(events) > block.size:
+    if is_whole and (family in block.columns or 2 * len(events) > block.size):
         _add_columns(family, ordinals, block, None, results)
     else:
         _add_columns(family, ordinals, block.select(events), events, results)

@@ -141,14 +141,19 @@ def _run_requests(formulas, start, block, ordinal, slots, stack, event, formula,
         own, first, stop = event[request], start[formula[request]], start[formula[request] + 1]
         begin, steps = count, np.int64(0)
         low, high = find_entries(block, ordinal, slots, own, formulas.operand[first])
-        for entry in range(low, high):
-            status = run_formula(formulas, first, stop, block, ordinal, slots, own, np.int64(block.term[entry]), stack)
+        entry, choice, choices = low, np.int64(0), np.int64(1)
+        while entry < high:
+            source = np.int64(block.term[entry])
+            status, met = run_formula(formulas, first, stop, block, ordinal, slots, own, source, choice, stack)
             if status == DECLINED or steps > MAX_STEPS:
                 found.is_declined[request], count = True, begin
                 break
             steps += block.offsets[own + 1] - block.offsets[own]
             if status == FOUND:
                 count = _add_result(request, block.weight[entry], stack, begin, count, found)
+            choice, choices = choice + 1, max(choices, met)
+            if choice == choices:
+                entry, choice, choices = entry + 1, np.int64(0), np.int64(1)
     return count
 
 

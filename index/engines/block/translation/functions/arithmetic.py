@@ -20,7 +20,8 @@ from tocsin.index.events import derived_numbers
 from tocsin.index.events.derived_numbers import CODES, LAST_BINARY, WHOLE, apply_binary, apply_unary
 from tocsin.index.events.encoding import DOUBLE, INTEGER
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
-from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+from tocsin.index.primitives.jit.kernel import bundle, kernel
+from tocsin.schemas.functions.pairs import MAX_PAIRS
 from tocsin.schemas.semantics.logic.attribute_names import Derivation, fields_prefix, parse_derivation
 from tocsin.schemas.values import Value
 
@@ -33,7 +34,6 @@ FOUND = 1
 """The status of a program that has a result."""
 
 _MOD, _DIVIDE, _DOUBLE_RESULT = CODES["mod"], CODES["divide"], derived_numbers.DOUBLE
-_NO_NUMBER, _SEVERAL_NUMBERS = -1, -2
 
 Instruction = tuple[int, Value]
 """An opcode, and the attribute's name for `SOURCE` and `LOAD` or the number for `CONSTANT`."""
@@ -103,32 +103,53 @@ class Stack(NamedTuple):
 
 
 @kernel
-def append_result(formulas, first, stop, attribute, block, event, source, stack, translated):  # type: ignore[no-untyped-def]
-    """Run a program, append the result if any, and return a status."""
-    status = run_formula(formulas, first, stop, block, translated.ordinal, translated.sort_order, event, source, stack)
-    if status != FOUND:
-        return status
-    fits = append_number(attribute, np.int64(INTEGER if stack.is_whole[0] else DOUBLE), stack.integer[0], translated)
-    return np.int64(DONE if fits else NO_SPACE)
+def append_results(formulas, first, stop, attribute, block, event, source, stack, translated):  # type: ignore[no-untyped-def]
+    """Run a program with each choice of its later operands, append the results, and return a status."""
+    ordinal, slots, choice, choices = translated.ordinal, translated.sort_order, np.int64(0), np.int64(1)
+    while choice < choices:
+        status, met = run_formula(formulas, first, stop, block, ordinal, slots, event, source, choice, stack)
+        if status == DECLINED:
+            return status
+        kind = np.int64(INTEGER if stack.is_whole[0] else DOUBLE)
+        if status == FOUND and not append_number(attribute, kind, stack.integer[0], translated):
+            return np.int64(NO_SPACE)
+        choice, choices = choice + 1, max(choices, met)
+    return np.int64(DONE)
 
 
 @kernel
-def run_formula(formulas, first, stop, block, ordinal, slots, event, source, stack):  # type: ignore[no-untyped-def]
-    """Run a program on the term ``source`` of an event. Return `FOUND` with the result on the stack, or else a status.
+def run_formula(formulas, first, stop, block, ordinal, slots, event, source, choice, stack):  # type: ignore[no-untyped-def]
+    """Run a program on the term ``source`` of an event, and on one ``choice`` of the values of its later operands.
 
-    It declines a second operand with several values, numbers that are not finite, and results that may be inexact.
+    Return a status, which is `FOUND` if the result is on the stack, and the number of choices for the operands that it
+    has read. Each operand takes the next digit of ``choice``, in the base of its number of values. So counting from 0
+    to the largest number returned makes every choice that has a result.
+
+    It declines numbers that are not finite, results that may be inexact, and more pairs than a function accepts.
     """
+    choices = np.int64(1)
     depth = 0
     for k in range(first, stop):
         opcode = formulas.opcode[k]
         if opcode == CONSTANT:
             is_whole, content = formulas.is_whole[k], formulas.operand[k]
         elif opcode < 0:
-            term = source if opcode == SOURCE else _find_number(block, ordinal, slots, event, formulas.operand[k])
-            if term == _SEVERAL_NUMBERS or (term >= 0 and block.key_offsets[term] == block.key_offsets[term + 1]):
-                return np.int64(DECLINED)
-            if term == _NO_NUMBER or not _is_number(block, term):
-                return np.int64(DONE)
+            term = source
+            if opcode == LOAD:
+                low, high = find_entries(block, ordinal, slots, event, formulas.operand[k])
+                if low == high:
+                    return np.int64(DONE), choices
+                if high - low > 1:
+                    choices *= high - low
+                    begin, end = find_entries(block, ordinal, slots, event, formulas.operand[first])
+                    if choices * (end - begin) > MAX_PAIRS:
+                        return np.int64(DECLINED), choices
+                    low, choice = low + choice % (high - low), choice // (high - low)
+                term = np.int64(block.term[low])
+            if block.key_offsets[term] == block.key_offsets[term + 1]:  # NaN has no key
+                return np.int64(DECLINED), choices
+            if (block.keys[block.key_offsets[term]] != INTEGER) & (block.keys[block.key_offsets[term]] != DOUBLE):
+                return np.int64(DONE), choices
             start = block.key_offsets[term]
             is_whole, content = block.keys[start] == INTEGER, read_content(block.keys, start)
         else:
@@ -137,35 +158,17 @@ def run_formula(formulas, first, stop, block, ordinal, slots, event, source, sta
             if opcode > LAST_BINARY:
                 kind, integer, double = apply_unary(opcode, whole, integer, double)
             elif (opcode == _MOD) | (opcode == _DIVIDE) and whole and integer == 0:
-                return np.int64(DONE)
+                return np.int64(DONE), choices
             else:
                 depth -= 1
                 left = stack.is_whole[depth], stack.integer[depth], stack.double[depth]
                 kind, integer, double = apply_binary(opcode, left[0], left[1], left[2], whole, integer, double)
             if kind != WHOLE and kind != _DOUBLE_RESULT:
-                return np.int64(DECLINED)
+                return np.int64(DECLINED), choices
             is_whole, content = kind == WHOLE, integer if kind == WHOLE else np.float64(double).view(np.int64)
         stack.is_whole[depth], stack.integer[depth] = is_whole, content
         stack.double[depth] = np.int64(content).view(np.float64)
         if not (is_whole or np.isfinite(stack.double[depth])):
-            return np.int64(DECLINED)
+            return np.int64(DECLINED), choices
         depth += 1
-    return np.int64(FOUND)
-
-
-@inlined
-def _is_number(block, term):  # type: ignore[no-untyped-def]
-    """NaN has no key."""
-    start = block.key_offsets[term]
-    return start == block.key_offsets[term + 1] or (block.keys[start] == INTEGER) | (block.keys[start] == DOUBLE)
-
-
-@inlined
-def _find_number(block, ordinal, slots, event, attribute):  # type: ignore[no-untyped-def]
-    """Return the term of an event's only number in an attribute, `_NO_NUMBER` or `_SEVERAL_NUMBERS`."""
-    found = np.int64(_NO_NUMBER)
-    first, stop = find_entries(block, ordinal, slots, event, attribute)
-    for term in block.term[first:stop]:
-        if _is_number(block, term):
-            found = np.int64(term if found == _NO_NUMBER else _SEVERAL_NUMBERS)
-    return found
+    return np.int64(FOUND), choices

@@ -7,8 +7,14 @@ from collections.abc import Sequence
 import numpy as np
 
 from tocsin.index.engines.block.matching.chunks.translated_block import KEY_BYTES, TERMS, reserve
-from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, append_term
-from tocsin.index.engines.block.translation.functions.stemming import stem_words
+from tocsin.index.engines.block.translation.entries.appending import DONE, NO_SPACE, append_term
+from tocsin.index.engines.block.translation.functions.word_cache import (
+    TO_FOLDED_I,
+    TO_PREPARED,
+    TO_UNACCENTED,
+    convert_runs,
+    stem_words,
+)
 from tocsin.index.events.derived_texts import STEMS
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.case_maps import MAX_GROWTH, map_case, reverse_text
@@ -39,6 +45,7 @@ _STEPS = {
 }
 
 _SEPARATOR = ord(SEPARATOR)
+_DOTLESS_I, _DOT_ABOVE = (int.from_bytes(character.encode()) for character in "\u0131\u0307")
 
 
 def compile_steps(functions: Sequence[Step]) -> int | None:
@@ -63,9 +70,9 @@ def find_language(functions: Sequence[Step]) -> str | None:
 @kernel
 def append_texts(tables, scratch, attribute, steps, start, stop, translated):  # type: ignore[no-untyped-def]
     """Append the terms that the steps make of the string ``translated.keys[start:stop]``. Return a status."""
-    start, stop = apply_steps(tables, steps, start, start if steps & EMPTY else stop, translated)
+    start, stop = apply_steps(tables, scratch, steps, start, start if steps & EMPTY else stop, translated)
     if steps & STEM and stop >= 0:
-        start, stop = stem_words(scratch.stems, attribute, start, stop, translated)
+        start, stop = stem_words(scratch.words, attribute, start, stop, translated)
     if stop < 0:
         return stop
     keys = translated.keys
@@ -93,14 +100,18 @@ def _append_text(attribute, start, stop, translated):  # type: ignore[no-untyped
 
 
 @kernel
-def apply_steps(tables, steps, start, stop, translated):  # type: ignore[no-untyped-def]
+def apply_steps(tables, scratch, steps, start, stop, translated):  # type: ignore[no-untyped-def]
     """Apply the steps up to `DIVIDE` to ``translated.keys[start:stop]``. Each writes to the spare space behind it.
 
     Return the start and the end of the result. A negative end is a status.
     """
-    keys, rules, step = translated.keys, tables.words, np.int64(LOWER)
+    keys, rules, step, is_by_table = translated.keys, tables.words, np.int64(LOWER), True
     while step <= min(steps, DIVIDE):
         if steps & step:
+            if step == DIVIDE and not is_by_table and _has_turkish_i(keys, start, stop):
+                start, stop = convert_runs(scratch.words, np.int64(TO_FOLDED_I), start, stop, stop, translated)
+                if stop < 0:
+                    break
             to = max(stop, translated.size[KEY_BYTES] + KIND_BYTES)
             if not reserve(translated, KEY_BYTES, to - translated.size[KEY_BYTES] + MAX_GROWTH * (stop - start) + 1):
                 return start, np.int64(NO_SPACE)
@@ -112,13 +123,17 @@ def apply_steps(tables, steps, start, stop, translated):  # type: ignore[no-unty
                 end = _copy_ascii(keys, start, stop, to)
             elif step == PREPARE:
                 end = prepare_text(rules.characters, keys, start, stop, to)
+                is_by_table = end != NEEDS_REFERENCE
             elif step == JOIN:
                 end = join_text(rules, keys, start, stop, steps & SIGNS != 0, keys, to)
             else:
                 end = divide_text(rules, keys, start, stop, keys, to)
             if end == NEEDS_REFERENCE:
-                return start, np.int64(DECLINED)
+                function = np.int64(TO_UNACCENTED if step == UNACCENT else TO_PREPARED)
+                to, end = convert_runs(scratch.words, function, start, stop, to, translated)
             start, stop = to, end
+            if stop < 0:
+                break
         step <<= 1
     return start, stop
 
@@ -129,3 +144,12 @@ def _copy_ascii(keys, start, stop, to):  # type: ignore[no-untyped-def]
         if keys[at] >= 0x80:
             return np.int64(NEEDS_REFERENCE)
     return copy_bytes(keys, start, stop, keys, to)
+
+
+@inlined
+def _has_turkish_i(keys, start, stop):  # type: ignore[no-untyped-def]
+    for at in range(start, stop - 1):
+        pair = np.int64(keys[at]) << 8 | np.int64(keys[at + 1])
+        if (pair == _DOTLESS_I) | (pair == _DOT_ABOVE):
+            return True
+    return False

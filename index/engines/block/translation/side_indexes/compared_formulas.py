@@ -6,12 +6,20 @@ Such a side has only numbers, so no other values can be related. Columns would b
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import chain
 
 import numpy as np
 
+from tocsin.index.contract.arrays import Int32s
 from tocsin.index.engines.block.translation.entries.appending import DECLINED
 from tocsin.index.engines.block.translation.entries.entry_table import find_entries
-from tocsin.index.engines.block.translation.functions.arithmetic import FOUND, Instruction, run_formula, split_formula
+from tocsin.index.engines.block.translation.functions.arithmetic import (
+    FOUND,
+    Instruction,
+    inputs_of,
+    run_formula,
+    split_formula,
+)
 from tocsin.index.engines.block.translation.functions.formula_table import MAX_STEPS, FormulaTable
 from tocsin.index.engines.block.translation.side_indexes.truths import MAX_PAIRS, Truths
 from tocsin.index.events.event_block import EventBlock
@@ -36,41 +44,54 @@ class ComparedFormulas:
     """
 
     def __init__(self, comparisons: Sequence[Comparison]) -> None:
-        self._comparisons, self.others = list[Comparison](), list[Comparison]()
-        programs: list[list[Instruction]] = []
-        for comparison in comparisons:
+        self._every, self.others = comparisons, list[Comparison]()
+        self._comparisons: list[Comparison] = []
+        self._number = np.full(len(comparisons), -1)
+        self._programs: list[list[Instruction]] = []
+        for place, comparison in enumerate(comparisons):
             left, right = split_formula(comparison[0]), split_formula(comparison[2])
             if comparison[1] in _ORDERS and left and right and len(left) + len(right) > 2:
+                self._number[place] = len(self._comparisons)
                 self._comparisons.append(comparison)
-                programs += left, right
+                self._programs += left, right
             else:
                 self.others.append(comparison)
-        self._table = FormulaTable(programs)
+        self._table = FormulaTable(self._programs)
         self._orders = np.array([_ORDERS[relation] for _, relation, _, _ in self._comparisons], np.int64)
         self._rows = np.array([row for _, _, _, row in self._comparisons], np.int64)
 
-    def find(self, block: EventBlock, truths: Truths) -> list[Comparison]:
-        """Add the true predicates of each event, and return the comparisons that the kernel has declined."""
-        if not self._comparisons or is_too_large(block, len(self._table.derived)):
-            return self._comparisons
-        arguments, count = self._table.bind(block, self._table.derived), len(self._comparisons)
-        is_declined, step = np.zeros(count, np.bool_), max(MAX_PAIRS // count, 1)
-        for first in range(0, block.size, step):
-            holds = np.zeros((min(step, block.size - first), count), np.bool_)
-            _compare_events(*arguments, self._orders, first, holds, is_declined)
-            event, place = np.divmod(np.flatnonzero(holds), count)
-            truths.add(first + event, self._rows[place])
-        return [self._comparisons[place] for place in np.flatnonzero(is_declined).tolist()]
+    def list_others(self, places: Int32s) -> list[Comparison]:
+        """Return the `others` among the given comparisons at some places."""
+        return [self._every[place] for place in places[self._number[places] < 0].tolist()]
+
+    def find(self, block: EventBlock, places: Int32s | None, truths: Truths) -> list[Comparison]:
+        """Add each event's true predicates among those at the ``places``, or among all. Return the declined ones."""
+        numbers = self._number if places is None else self._number[places]
+        numbers, derived = numbers[numbers >= 0], self._table.derived
+        if places is not None and derived:
+            programs = (self._programs[2 * number + side] for number in numbers.tolist() for side in range(2))
+            derived = derived.intersection(chain.from_iterable(map(inputs_of, programs)))
+        count = len(numbers)
+        is_declined = np.full(count, count > 0 and is_too_large(block, len(derived)))
+        if not is_declined.all():
+            arguments, step = self._table.bind(block, derived), max(MAX_PAIRS // count, 1)
+            for first in range(0, block.size, step):
+                holds = np.zeros((min(step, block.size - first), count), np.bool_)
+                _compare_events(*arguments, self._orders, numbers, first, holds, is_declined)
+                event, place = np.divmod(np.flatnonzero(holds), count)
+                truths.add(first + event, self._rows[numbers[place]])
+        return [self._comparisons[number] for number in numbers[is_declined].tolist()]
 
 
 @kernel
-def _compare_events(formulas, start, block, ordinal, slots, stack, orders, first, holds, is_declined):  # type: ignore[no-untyped-def]
-    """Fill ``holds`` (bool [events, comparisons]) for the events from ``first`` on. Each has two programs."""
+def _compare_events(formulas, start, block, ordinal, slots, stack, orders, numbers, first, holds, is_declined):  # type: ignore[no-untyped-def]
+    """Fill ``holds`` (bool [events, numbers]) for the events from ``first`` on. Each comparison has two programs."""
     for event in range(first, first + len(holds)):
-        for i in range(len(orders)):
+        for i in range(len(numbers)):
             if not is_declined[i]:
-                found = _find_orders(formulas, start[2 * i : 2 * i + 3], block, ordinal, slots, np.int64(event), stack)
-                is_declined[i], holds[event - first, i] = found < 0, found > 0 and found & orders[i] != 0
+                own = start[2 * numbers[i] : 2 * numbers[i] + 3]
+                found = _find_orders(formulas, own, block, ordinal, slots, np.int64(event), stack)
+                is_declined[i], holds[event - first, i] = found < 0, found > 0 and found & orders[numbers[i]] != 0
 
 
 @inlined
@@ -80,18 +101,25 @@ def _find_orders(formulas, start, block, ordinal, slots, event, stack):  # type:
     left_first, left_stop = find_entries(block, ordinal, slots, event, formulas.operand[start[0]])
     right_first, right_stop = find_entries(block, ordinal, slots, event, formulas.operand[start[1]])
     for left in block.term[left_first:left_stop]:
-        status = run_formula(formulas, start[0], start[1], block, ordinal, slots, event, np.int64(left), stack)
+        status = _run_once(formulas, start[0], start[1], block, ordinal, slots, event, np.int64(left), stack)
         if status == DECLINED or steps > MAX_STEPS:
             return np.int64(DECLINED)
         steps += entries
         is_whole, integer, double = stack.is_whole[0], stack.integer[0], stack.double[0]
         for right in block.term[right_first : right_stop if status == FOUND else right_first]:
-            status = run_formula(formulas, start[1], start[2], block, ordinal, slots, event, np.int64(right), stack)
+            status = _run_once(formulas, start[1], start[2], block, ordinal, slots, event, np.int64(right), stack)
             if status == DECLINED or steps > 2 * MAX_STEPS:
                 return np.int64(DECLINED)
             steps += entries
             orders |= _order(is_whole, integer, double, stack) if status == FOUND else 0
     return orders
+
+
+@inlined
+def _run_once(formulas, first, stop, block, ordinal, slots, event, source, stack):  # type: ignore[no-untyped-def]
+    """Run a program, and decline it if a later operand has several values."""
+    status, choices = run_formula(formulas, first, stop, block, ordinal, slots, event, source, np.int64(0), stack)
+    return status if choices == 1 else np.int64(DECLINED)
 
 
 @inlined

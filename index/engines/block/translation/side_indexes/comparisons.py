@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int64s
+from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.block.translation.side_indexes.compared_formulas import ComparedFormulas, Comparison
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
 from tocsin.index.engines.block.translation.side_indexes.truths import Truths, on_candidates
@@ -55,11 +56,11 @@ class ComparisonTests:
 
     def __init__(self, comparisons: Sequence[Comparison]) -> None:
         self._comparisons = comparisons
-        self._names = {name for left, _, right, _ in comparisons for name in (left, right)}
+        self._names = _names_of(comparisons)
         self._formulas = ComparedFormulas(comparisons)
         self._others = _ColumnTests(self._formulas.others) if self._formulas.others else None
         reads = projection_of(self._names)
-        self._run_on_columns = on_candidates(self._find, reads.prefixes)
+        self._prefixes = reads.prefixes
         self.evaluator = Evaluator(
             self._run,
             [row for _, _, _, row in comparisons],
@@ -69,32 +70,43 @@ class ComparisonTests:
         )
 
     def _run(self, block: EventBlock, events: Int64s, results: Results) -> None:
-        rows = self._compare_few_values(block)
-        if rows is None:
-            self._run_on_columns(block, events, results)
-        elif rows:
-            results.add_truths(np.zeros(1, np.int32), np.array((0, len(rows)), np.int64), np.array(rows, np.int32))
+        for batch, places in results.batch_survivors(events):
+            chosen = self._comparisons if places is None else [self._comparisons[place] for place in places.tolist()]
+            rows = _compare_few_values(block, chosen, self._names if places is None else _names_of(chosen))
+            if rows is None:
+                on_candidates(partial(self._find, places), self._prefixes)(block, batch, results)
+            elif rows:
+                results.add_truths(np.zeros(1, np.int32), np.array((0, len(rows)), np.int64), np.array(rows, np.int32))
 
-    def _compare_few_values(self, block: EventBlock) -> list[int] | None:
-        """Return the true predicates if the block is one event with few values in a few attributes, otherwise None."""
-        if len(self._names) > _MAX_NAMES:
-            return None
-        values: dict[str, list[Value]] = {}
-        for name in self._names:
-            if (weighted := read_values(block, name)) is None or len(weighted) > MAX_VALUES:
-                return None
-            values[name] = [value for value, _ in weighted]
-        return [
-            row
-            for left, relation, right, row in self._comparisons
-            if any(are_related(a, relation, b) for a in values[left] for b in values[right])
-        ]
-
-    def _find(self, block: EventBlock, truths: Truths) -> None:
-        if declined := self._formulas.find(block, truths):
-            _ColumnTests(declined).find(block, truths)
-        if self._others is not None:
+    def _find(self, places: Int32s | None, block: EventBlock, truths: Truths) -> None:
+        """Add the true predicates among those at the ``places``, or among all."""
+        left = self._formulas.find(block, places, truths)
+        if places is not None:
+            left += self._formulas.list_others(places)
+        elif self._others is not None:
             self._others.find(block, truths)
+        if left:
+            _ColumnTests(left).find(block, truths)
+
+
+def _names_of(comparisons: Sequence[Comparison]) -> set[str]:
+    return {name for left, _, right, _ in comparisons for name in (left, right)}
+
+
+def _compare_few_values(block: EventBlock, comparisons: Sequence[Comparison], names: set[str]) -> list[int] | None:
+    """Return the true predicates if the block is one event with few values in a few ``names``, otherwise None."""
+    if len(names) > _MAX_NAMES:
+        return None
+    values: dict[str, list[Value]] = {}
+    for name in names:
+        if (weighted := read_values(block, name)) is None or len(weighted) > MAX_VALUES:
+            return None
+        values[name] = [value for value, _ in weighted]
+    return [
+        row
+        for left, relation, right, row in comparisons
+        if any(are_related(a, relation, b) for a in values[left] for b in values[right])
+    ]
 
 
 class _ColumnTests:
@@ -102,7 +114,7 @@ class _ColumnTests:
 
     def __init__(self, comparisons: Sequence[Comparison]) -> None:
         self._comparisons = comparisons
-        self._names = {name for left, _, right, _ in comparisons for name in (left, right)}
+        self._names = _names_of(comparisons)
         self._derived = families(name for name in self._names if parse_derivation(name) is not None)
         self._prefixes = projection_of(self._names).prefixes
         self._copies = sum(len(family.names) for family in self._derived) + len(group_by_depth(self._prefixes))

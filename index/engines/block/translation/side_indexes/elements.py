@@ -52,6 +52,8 @@ class ElementTests:
     ----------
     evaluators
         One for each group of predicates, so that an array at one path is tested only against that path's guards.
+    index
+        The arrays of the nested index, if a kernel may test its conditions on a block's nodes.
     """
 
     def __init__(self, parts: Parts, paths: Sequence[str], open_: Open) -> None:
@@ -71,6 +73,7 @@ class ElementTests:
         whole = Evaluator(self._run, self._row, (), paths, self._reads, not self._uses_nodes)
         has_groups = "group" in parts  # since format 7
         self.evaluators = list(_split(whole, read_only(parts, "group"), paths, reads)) if has_groups else [whole]
+        self.index = parts_below(parts, "index") if has_groups and self._uses_nodes else None
 
     def _project(self, path: str, needed: Projection) -> Projection:
         """Return what a block needs at a path whose conditions read ``needed`` of an element."""
@@ -155,14 +158,15 @@ class ElementTests:
 
 def _split(whole: Evaluator, group: Int32s, paths: Sequence[str], reads: Sequence[Projection]) -> Iterator[Evaluator]:
     """Yield the evaluator of each group; see `side_indexes.nested.element_arrays`."""
-    order = np.argsort(group, kind="stable")
+    order = np.argsort(group, kind="stable").astype(np.int32)
     groups, starts = np.unique(group[order], return_index=True)
-    for number, rows in zip(groups.tolist(), np.split(np.take(whole.rows, order), starts[1:]), strict=True):
+    for number, places in zip(groups.tolist(), np.split(order, starts[1:]), strict=True):
+        own = whole._replace(rows=np.take(whole.rows, places), places=places)
         path, read = paths[number // 2], reads[number // 2]
         if number % 2:
-            yield whole._replace(rows=rows, triggers=[f"{path}.{SELF}"], reads=read, arrays=[path])
+            yield own._replace(triggers=[f"{path}.{SELF}"], reads=read, arrays=[path])
         else:
-            yield whole._replace(rows=rows, triggers=[path], reads=read)
+            yield own._replace(triggers=[path], reads=read)
 
 
 @kernel
@@ -199,21 +203,32 @@ def _list_elements(block, events, paths, names, path_name, self_name, inner_path
             if term >= 0:
                 fits &= _append_node(count, self_name, term, inner_paths, block, entries)
             for member in range(node + 1, stop if term == OBJECT else 0):
-                own, end = bounds[nodes.attribute[member]], bounds[nodes.attribute[member] + 1]
-                dot = own + length
-                if (
-                    dot >= end
-                    or block.names[dot] != _DOT
-                    or not same_bytes(block.names, own, block.names, start, length)
-                ):
+                if not is_below(block, nodes.attribute[member], path):
                     break
-                if dot + 1 == end or block.names[dot + 1]:  # names that start with NUL are reserved
-                    name = find_name(names, block.names, dot + 1, end - dot - 1)
-                    fits &= _append_node(count, name, nodes.term[member], inner_paths, block, entries)
+                name = find_field(names, block, nodes.attribute[member], path)
+                fits &= _append_node(count, name, nodes.term[member], inner_paths, block, entries)
             if not fits:
                 return -1, rest
             owner[count], count = event, count + 1
     return count, rest
+
+
+@inlined
+def is_below(block, attribute, path):  # type: ignore[no-untyped-def]
+    """Return whether the name of one of a block's attributes starts with that of another and a dot."""
+    names, bounds = block.names, block.name_offsets
+    own, length = bounds[attribute], bounds[path + 1] - bounds[path]
+    has_dot = own + length < bounds[attribute + 1] and names[own + length] == _DOT
+    return has_dot and same_bytes(names, own, names, bounds[path], length)
+
+
+@inlined
+def find_field(table, block, attribute, path):  # type: ignore[no-untyped-def]
+    """Return the id in a name table of the rest of a name that `is_below` a path, or -1."""
+    bounds = block.name_offsets
+    start, end = bounds[attribute] + bounds[path + 1] - bounds[path] + 1, bounds[attribute + 1]
+    is_reserved = start < end and block.names[start] == 0
+    return np.int64(-1) if is_reserved else np.int64(find_name(table, block.names, start, end - start))
 
 
 @inlined

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, Protocol
 
 from tocsin.index.contract.arrays import Int32s, Int64s
@@ -21,6 +21,12 @@ from tocsin.schemas.semantics.logic.attribute_names import (
 
 class Results(Protocol):
     """Receives what evaluators find. Events are numbered as in the block that is being matched."""
+
+    def batch_survivors(self, events: Int64s) -> Iterator[tuple[Int64s, Int32s | None]]:
+        """Divide the running evaluator's events into batches, each with the members that its events need.
+
+        Those are the ascending places of attributes or predicates. None stands for all, and ends the batches.
+        """
 
     def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
         """Make the predicates ``rows[start[i]:start[i + 1]]`` true for ``event[i]``, which must not descend.
@@ -54,6 +60,8 @@ class Evaluator(NamedTuple):
         Whether it may need the documents of events whose structure is known.
     arrays
         Paths that are triggers only for an event that has several elements there. Each has a ``sole`` attribute.
+    places
+        Its own number for each of the ``rows``, if that is not the position there.
     """
 
     run: Callable[[EventBlock, Int64s, Results], None]
@@ -63,6 +71,7 @@ class Evaluator(NamedTuple):
     reads: Projection = Projection()
     reads_documents: bool = False
     arrays: Collection[str] = ()
+    places: Int32s | None = None
 
 
 def projection_of(names: Iterable[str]) -> Projection:

@@ -168,8 +168,8 @@ class SideIndexes:
     ----------
     evaluators
         At least one for each kind of record predicate that the segment has.
-    shapes, near, compared
-        The tests of the geo, ``near`` and ``compare`` predicates for which a kernel can stand in, if there are any.
+    elements, shapes, near, compared
+        The tests of the ``element``, geo, ``near`` and ``compare`` predicates for which a kernel can stand in, if any.
     comparisons
         The predicates of ``compared``, with the recipes of their sides.
     differences
@@ -179,8 +179,9 @@ class SideIndexes:
     def __init__(self, parts: Parts, open_: Open) -> None:
         self.plan = plan = _decode_plan(parts[PLAN].tobytes())
         self.evaluators: list[Evaluator] = []
-        if plan.elements:
-            self.evaluators += ElementTests(parts_below(parts, "elements"), plan.elements, open_).evaluators
+        self.elements = ElementTests(parts_below(parts, "elements"), plan.elements, open_) if plan.elements else None
+        if self.elements:
+            self.evaluators += self.elements.evaluators
         if counts := parts_below(parts, "counts"):
             self.evaluators.append(CountTests(counts, open_).evaluator)
         self.shapes = ShapeTests(parts_below(parts, "shapes"), plan.points) if plan.points else None

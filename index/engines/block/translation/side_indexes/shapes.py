@@ -37,7 +37,7 @@ _MARGIN = 1e-6
 _FIRST_CAPACITY = 64
 """The true predicates per point for which there is space at first."""
 
-_NOT_SEEN = np.zeros(0, np.int32)
+_NONE = np.zeros(0, np.int32)
 
 
 @bundle
@@ -138,14 +138,20 @@ class ShapeTests:
             own = np.unique(self._arrays.cell_shape[first_cell[number] : first_cell[number + 1]])
             run, names = partial(self._run, number), frozenset(reader.names)
             reads = Projection(names, paths=names)
-            self.evaluators.append(Evaluator(run, self._arrays.row[own], (), [path], reads, reads_documents=True))
+            self.evaluators.append(Evaluator(run, self._arrays.row[own], (), [path], reads, True, places=own))
 
     def _run(self, source: int, block: EventBlock, events: Int64s, results: Results) -> None:
-        if found := self._readers[source].read(block, events):
-            results.add_truths(*self._find_shapes(source, found))
+        for batch, shapes in results.batch_survivors(events):
+            if found := self._readers[source].read(block, batch):
+                results.add_truths(*self._find_shapes(source, found, _NONE if shapes is None else shapes))
 
-    def _find_shapes(self, source: int, found: Sequence[tuple[int, Point]]) -> tuple[Int32s, Int64s, Int32s]:
-        """Return the arguments of `Results.add_truths` for points that are ordered by event."""
+    def _find_shapes(
+        self, source: int, found: Sequence[tuple[int, Point]], chosen: Int32s
+    ) -> tuple[Int32s, Int64s, Int32s]:
+        """Return the arguments of `Results.add_truths` for points that are ordered by event.
+
+        If any shapes are ``chosen``, they take the place of the grid.
+        """
         event = np.array([event for event, _ in found], np.int32)
         # The vectors come from the same code as the oracle's, so points on an edge get the same answer.
         points = np.array([(*point, *point.vector()) for _, point in found])
@@ -154,8 +160,8 @@ class ShapeTests:
         capacity = min(_FIRST_CAPACITY * len(found), truths.MAX_PAIRS)
         while True:
             rows = np.empty(capacity, np.int32)
-            last_event = np.full(len(self._arrays.row), -1, np.int32) if has_repeats else _NOT_SEEN
-            tested = _test_points(self._arrays, *grids, event, points, last_event, start, rows)
+            last_event = np.full(len(self._arrays.row), -1, np.int32) if has_repeats else _NONE
+            tested = _test_points(self._arrays, *grids, chosen, event, points, last_event, start, rows)
             if (count := start.item(-1)) <= capacity:
                 self.candidates += tested
                 return event, start, rows[:count]
@@ -212,7 +218,7 @@ def _fill_corners(grid, lat_level, lon_level, bounds, cells):  # type: ignore[no
 
 
 @kernel
-def _test_points(arrays, first_grid, stop_grid, event, points, last_event, start, rows):  # type: ignore[no-untyped-def]
+def _test_points(arrays, first_grid, stop_grid, chosen, event, points, last_event, start, rows):  # type: ignore[no-untyped-def]
     """List the predicates that each point satisfies, and return the number of pairs tested.
 
     ``points`` is float64 [points, 5]: the degrees and the unit vector. ``last_event`` (int32 [shapes], all -1) keeps an
@@ -222,11 +228,12 @@ def _test_points(arrays, first_grid, stop_grid, event, points, last_event, start
     count = tested = 0
     for i in range(len(event)):
         point = points[i, 0], points[i, 1], points[i, 2], points[i, 3], points[i, 4]
-        for grid in range(first_grid, stop_grid):
+        for grid in range(first_grid, first_grid + 1 if len(chosen) else stop_grid):
             key = _cell_key(grid, arrays.grid_lat_level[grid], arrays.grid_lon_level[grid], points[i, 0], points[i, 1])
-            entry = lower_bound(arrays.cell, 0, len(arrays.cell), key)
-            while entry < len(arrays.cell) and arrays.cell[entry] == key:
-                shape, entry, tested = arrays.cell_shape[entry], entry + 1, tested + 1
+            entry = 0 if len(chosen) else lower_bound(arrays.cell, 0, len(arrays.cell), key)
+            while entry < len(chosen) if len(chosen) else entry < len(arrays.cell) and arrays.cell[entry] == key:
+                shape = chosen[entry] if len(chosen) else arrays.cell_shape[entry]
+                entry, tested = entry + 1, tested + 1
                 if (len(last_event) and last_event[shape] == event[i]) or not _contains(arrays, shape, point):
                     continue
                 if len(last_event):
@@ -241,9 +248,7 @@ def _test_points(arrays, first_grid, stop_grid, event, points, last_event, start
 @kernel
 def list_shapes(shapes, source, lat, lon, rows):  # type: ignore[no-untyped-def]
     """Write the predicates that one point of a source satisfies to ``rows`` (int32 [shapes]); return their number."""
-    arrays, count = shapes.arrays, np.int64(0)
-    north, east = math.radians(lat), math.radians(lon)
-    point = lat, lon, math.cos(north) * math.cos(east), math.cos(north) * math.sin(east), math.sin(north)
+    arrays, count, point = shapes.arrays, np.int64(0), _with_vector(lat, lon)
     for grid in range(shapes.first_grid[source], shapes.first_grid[source + 1]):
         key = _cell_key(grid, arrays.grid_lat_level[grid], arrays.grid_lon_level[grid], lat, lon)
         entry = lower_bound(arrays.cell, 0, len(arrays.cell), key)
@@ -252,6 +257,22 @@ def list_shapes(shapes, source, lat, lon, rows):  # type: ignore[no-untyped-def]
                 rows[count], count = arrays.row[arrays.cell_shape[entry]], count + 1
             entry += 1
     return count
+
+
+@kernel
+def choose_shapes(arrays, members, place, lat, lon, rows):  # type: ignore[no-untyped-def]
+    """Do as `list_shapes`, but test only the shape at the ``place`` of each of the ``members``."""
+    count, point = np.int64(0), _with_vector(lat, lon)
+    for member in members:
+        if _contains(arrays, place[member], point):
+            rows[count], count = arrays.row[place[member]], count + 1
+    return count
+
+
+@inlined
+def _with_vector(lat, lon):  # type: ignore[no-untyped-def]
+    north, east = math.radians(lat), math.radians(lon)
+    return lat, lon, math.cos(north) * math.cos(east), math.cos(north) * math.sin(east), math.sin(north)
 
 
 @inlined

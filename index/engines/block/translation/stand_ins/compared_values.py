@@ -97,7 +97,7 @@ def _compare_event(tables, scratch, event, terms, translated):  # type: ignore[n
                 return np.int64(DECLINED)
             for right in terms[span[_FIRST] : span[_LAST] + 1 if span[_COUNT] else span[_FIRST]]:
                 if translated.attribute[right] == own[_RIGHT]:
-                    holds = _compare_terms(tables, own, left, right, translated)
+                    holds = _compare_terms(tables, scratch, own, left, right, translated)
                     if holds < 0:
                         return holds
                     if holds and not add_truth(event, np.int64(own[_ROW]), first, scratch.row_entry, translated):
@@ -106,7 +106,7 @@ def _compare_event(tables, scratch, event, terms, translated):  # type: ignore[n
 
 
 @inlined
-def _compare_terms(tables, own, left, right, translated):  # type: ignore[no-untyped-def]
+def _compare_terms(tables, scratch, own, left, right, translated):  # type: ignore[no-untyped-def]
     """Return 1 if a comparison holds for two terms, 0 if it does not, or a negative status."""
     keys, offsets, relation = translated.keys, translated.key_offsets, np.int64(own[_RELATION])
     a, a_stop, b, b_stop = offsets[left], offsets[left + 1], offsets[right], offsets[right + 1]
@@ -114,12 +114,12 @@ def _compare_terms(tables, own, left, right, translated):  # type: ignore[no-unt
         return np.int64(0)
     if keys[a] != TEXT_KIND:
         return np.int64(own[_LEFT_STEPS] | own[_RIGHT_STEPS] == 0 and _relates_others(keys, a, b, relation))
-    a, a_stop = apply_steps(tables, np.int64(own[_LEFT_STEPS]), a + KIND_BYTES, a_stop, translated)
+    a, a_stop = apply_steps(tables, scratch, np.int64(own[_LEFT_STEPS]), a + KIND_BYTES, a_stop, translated)
     if a_stop < 0:
         return a_stop
     used = translated.size[KEY_BYTES]
     translated.size[KEY_BYTES] = max(used, a_stop)  # so that the right side does not overwrite the left
-    b, b_stop = apply_steps(tables, np.int64(own[_RIGHT_STEPS]), b + KIND_BYTES, b_stop, translated)
+    b, b_stop = apply_steps(tables, scratch, np.int64(own[_RIGHT_STEPS]), b + KIND_BYTES, b_stop, translated)
     translated.size[KEY_BYTES] = used
     return b_stop if b_stop < 0 else np.int64(_relates_texts(keys, a, a_stop, b, b_stop, relation))
 

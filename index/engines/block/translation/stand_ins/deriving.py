@@ -17,10 +17,11 @@ from tocsin.index.engines.block.translation.entries.appending import DECLINED, D
 from tocsin.index.engines.block.translation.entries.entry_table import find_entries
 from tocsin.index.engines.block.translation.entries.inert_terms import is_inert
 from tocsin.index.engines.block.translation.entries.pruning import MAX_KEY_BYTES, MAX_TERMS
-from tocsin.index.engines.block.translation.functions.arithmetic import append_result
+from tocsin.index.engines.block.translation.functions.arithmetic import append_results
 from tocsin.index.engines.block.translation.functions.fields import has_added_types, is_in_value, is_type_name
 from tocsin.index.engines.block.translation.functions.recipes import FIELDS, reads_fields
 from tocsin.index.engines.block.translation.functions.text_steps import JOIN, append_texts
+from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
 from tocsin.index.engines.block.translation.strings.string_tests import find_needle_hits, has_needle_groups
 from tocsin.index.primitives.columns.terms import find_key, home_slot
 from tocsin.index.primitives.jit.kernel import inlined, kernel
@@ -35,6 +36,9 @@ MAX_RESULTS = 1 << 12
 MAX_SEARCHED = 1 << 14
 """A bound on an event's entries times the values of a program's source. Each value reads the other operands again."""
 
+_FEW_RECIPES = 4
+"""Following this many programs is no slower than listing the survivors among them."""
+
 _DOT = ord(".")
 
 
@@ -42,26 +46,26 @@ _DOT = ord(".")
 def derive_values(tables, scratch, evaluator, block, events, translated):  # type: ignore[no-untyped-def]
     """Give the ``events`` (int32) an evaluator's attributes. Return a status; unless it is `DONE`, nothing is added."""
     size, source = translated.size, np.int64(tables.recipes.source[evaluator])
-    if not reads_fields(tables.recipes, source) and _prefers_columns(
-        tables.recipes, source, block, events, translated.ordinal
-    ):
-        return np.int64(DECLINED)
+    recipes, members = tables.recipes, np.int64(1)
+    if not reads_fields(recipes, source):
+        steps = recipes.steps[recipes.start[source]]
+        if steps & JOIN and count_bytes(block, events, recipes.base[source], translated.ordinal) > MAX_TEXT_BYTES:
+            return np.int64(DECLINED)
+        members = 1 if steps else recipes.start[source + 1] - recipes.start[source]
     before = size[TERMS], size[KEY_BYTES], size[ENTRIES], size[HITS]
     translated.clock[0] += 1
     for event in events:
-        status = _derive_event(tables, scratch, source, block, np.int64(event), translated)
+        chosen, status = np.int64(TOO_MANY), np.int64(DECLINED)
+        if members > _FEW_RECIPES:
+            chosen = list_survivors(
+                tables, scratch, evaluator, evaluator + 1, np.int64(event), members // 4, np.int64(0), translated
+            )
+        if chosen != TOO_MANY or members == 1 or members * len(events) <= MAX_RESULTS:
+            status = _derive_event(tables, scratch, source, chosen, block, np.int64(event), translated)
         if status != DONE:
             size[TERMS], size[KEY_BYTES], size[ENTRIES], size[HITS] = before
             return status
     return np.int64(DONE)
-
-
-@inlined
-def _prefers_columns(recipes, source, block, events, ordinal):  # type: ignore[no-untyped-def]
-    first, members = recipes.start[source], recipes.start[source + 1] - recipes.start[source]
-    if recipes.steps[first] & JOIN:
-        return count_bytes(block, events, recipes.base[source], ordinal) > MAX_TEXT_BYTES
-    return members > 1 and members * len(events) > MAX_RESULTS
 
 
 @kernel
@@ -76,7 +80,7 @@ def count_bytes(block, events, attribute, ordinal):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _derive_event(tables, scratch, source, block, event, translated):  # type: ignore[no-untyped-def]
+def _derive_event(tables, scratch, source, chosen, block, event, translated):  # type: ignore[no-untyped-def]
     """The results for a term serve later events too, unless they come from programs, which read other attributes."""
     recipes, size, first = tables.recipes, translated.size, translated.size[ENTRIES]
     of_fields = reads_fields(recipes, source)
@@ -101,7 +105,7 @@ def _derive_event(tables, scratch, source, block, event, translated):  # type: i
             if source == FIELDS:
                 status = _derive_from_field(tables, scratch, block, event, term, translated)
             elif not of_fields or is_in_value(block.names, name_start[name] + KIND_BYTES, name_start[name + 1]):
-                status = _follow_recipes(tables, scratch, source, block, event, term, translated)
+                status = _follow_recipes(tables, scratch, source, chosen, block, event, term, translated)
             if status != DONE:
                 return status
             translated.derived_at[term] = translated.clock[0]
@@ -124,18 +128,21 @@ def _derive_from_field(tables, scratch, block, event, term, translated):  # type
             continue
         source = np.int64(find_key(prefixes, home_slot(prefixes, 0, names, start, at), 0, names, start, at))
         if source >= 0:
-            status = _follow_recipes(tables, scratch, source, block, event, term, translated)
+            status = _follow_recipes(tables, scratch, source, np.int64(TOO_MANY), block, event, term, translated)
             if status != DONE:
                 return status
     return np.int64(DONE)
 
 
 @kernel
-def _follow_recipes(tables, scratch, source, block, event, term, translated):  # type: ignore[no-untyped-def]
-    """Append the results of a source's recipes for one of the block's terms."""
+def _follow_recipes(tables, scratch, source, chosen, block, event, term, translated):  # type: ignore[no-untyped-def]
+    """Append the results of a source's recipes for one of the block's terms: all, or the ``chosen`` survivors."""
     recipes, size = tables.recipes, translated.size
     start, length = block.key_offsets[term], block.key_offsets[term + 1] - block.key_offsets[term]
-    for recipe in range(recipes.start[source], recipes.start[source + 1]):
+    for i in range(recipes.start[source + 1] - recipes.start[source] if chosen == TOO_MANY else chosen):
+        recipe = recipes.start[source] + (
+            i if chosen == TOO_MANY else tables.members.place[scratch.survivors.listed[i]]
+        )
         if size[EVENTS] == 1 and (size[TERMS] > MAX_TERMS or size[KEY_BYTES] + length > MAX_KEY_BYTES):
             return np.int64(DECLINED)  # one event cannot be split, and only the evaluator prunes its values
         if not (reserve(translated, TERMS, 1) & reserve(translated, KEY_BYTES, length)):
@@ -144,7 +151,7 @@ def _follow_recipes(tables, scratch, source, block, event, term, translated):  #
         first, begin, end = size[TERMS], recipes.program_start[recipe], recipes.program_start[recipe + 1]
         status = np.int64(DONE)
         if begin < end:
-            status = append_result(
+            status = append_results(
                 recipes.formulas, begin, end, attribute, block, event, term, scratch.stack, translated
             )
         elif not steps:

@@ -17,8 +17,9 @@ from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES,
 from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, add_truth
 from tocsin.index.engines.block.translation.functions.fields import has_added_types, is_in_value, is_type_name
 from tocsin.index.engines.block.translation.functions.recipes import EVERY_FIELD, base_ordinal, text_recipe
-from tocsin.index.engines.block.translation.functions.stemming import stem_words
 from tocsin.index.engines.block.translation.functions.text_steps import STEM, apply_steps
+from tocsin.index.engines.block.translation.functions.word_cache import stem_words
+from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
 from tocsin.index.engines.block.translation.side_indexes.proximity import (
     Predicates,
     Words,
@@ -35,6 +36,9 @@ from tocsin.schemas.functions.words import SEPARATOR
 
 MAX_WORDS, MAX_CANDIDATES = 2048, 1 << 14
 """The most words in a string, and the most candidates in a block. Beyond that, the nested index is faster."""
+
+_FEW_CANDIDATES, _MAX_SURVIVORS = 8, 32
+"""After this many candidates of a string, the rest are replaced by the event's survivors, if it has at most so many."""
 
 _HEAD_BYTES, _MAX_ATTRIBUTES = 6, 1 << 12
 _SEPARATOR = ord(SEPARATOR)
@@ -135,7 +139,9 @@ def add_near_truths(tables, scratch, block, has_fields, events, translated):  # 
                 if _is_read(near.base[attribute], omits_types, block, term, translated):
                     joined = _join_words(tables, scratch, attribute, block.keys, start, stop, translated)
                     if joined[1] >= 0:
-                        budget = _test_string(near, scratch, attribute, joined, event, first, budget, translated)
+                        budget = _test_string(
+                            tables, scratch, attribute, joined, np.int64(event), first, budget, translated
+                        )
                     if min(joined[1], budget) < 0:
                         size[TERMS], size[ENTRIES] = before
                         return min(joined[1], budget)
@@ -159,17 +165,17 @@ def _join_words(tables, scratch, attribute, keys, start, stop, translated):  # t
     if not reserve(translated, KEY_BYTES, stop - start):
         return to, np.int64(NO_SPACE)
     stop = copy_bytes(keys, start, stop, translated.keys, to)
-    start, stop = apply_steps(tables, steps, to + KIND_BYTES, stop, translated)
+    start, stop = apply_steps(tables, scratch, steps, to + KIND_BYTES, stop, translated)
     if steps & STEM and stop >= 0:
-        return stem_words(scratch.stems, np.int64(tables.near.ordinal[attribute]), start, stop, translated)
+        return stem_words(scratch.words, np.int64(tables.near.ordinal[attribute]), start, stop, translated)
     return start, stop
 
 
 @inlined
-def _test_string(near, scratch, attribute, joined, event, first, budget, translated):  # type: ignore[no-untyped-def]
+def _test_string(tables, scratch, attribute, joined, event, first, budget, translated):  # type: ignore[no-untyped-def]
     """Test the candidates of some joined words. Return the rest of the budget of candidates, or a status."""
     keys, words, clock, tested = translated.keys, scratch.near.words, scratch.near.clock, scratch.near.tested
-    count, is_sorted = list_words(keys, joined[0], joined[1], np.int64(0), words), False
+    near, count, candidates = tables.near, list_words(keys, joined[0], joined[1], np.int64(0), words), 0
     if count > len(words.offset):
         return np.int64(DECLINED)
     string = clock[0] = clock[0] + 1
@@ -185,11 +191,35 @@ def _test_string(near, scratch, attribute, joined, event, first, budget, transla
                     return np.int64(DECLINED)
                 if tested[predicate] == string:
                     continue
-                if not is_sorted:
+                if not candidates:
                     sort_words(keys, count, words)
-                is_sorted, tested[predicate], clock[0] = True, string, clock[0] + 2
-                row = np.int64(near.predicates.row[predicate])
-                is_true = is_near(near.predicates, predicate, keys, count, words, clock[0])
-                if is_true and not add_truth(np.int64(event), row, first, scratch.row_entry, translated):
+                if candidates == _FEW_CANDIDATES:
+                    status = _test_survivors(tables, scratch, attribute, count, event, first, translated)
+                    if status != DECLINED:
+                        return budget if status == DONE else status
+                candidates, tested[predicate] = candidates + 1, string
+                if not _test_predicate(near, scratch, predicate, count, event, first, translated):
                     return np.int64(NO_SPACE)
     return budget
+
+
+@inlined
+def _test_survivors(tables, scratch, attribute, words, event, first, translated):  # type: ignore[no-untyped-def]
+    """Test an event's survivors on the sorted ``words`` of one of its strings, and return a status."""
+    evaluator, most = np.int64(tables.near_evaluator), np.int64(_MAX_SURVIVORS)
+    count = list_survivors(tables, scratch, evaluator, evaluator + 1, event, most, np.int64(0), translated)
+    for i in range(count):
+        predicate = np.int64(tables.members.place[scratch.survivors.listed[i]])
+        is_own = tables.near.predicates.attribute[predicate] == attribute
+        if is_own and not _test_predicate(tables.near, scratch, predicate, words, event, first, translated):
+            return np.int64(NO_SPACE)
+    return np.int64(DECLINED if count == TOO_MANY else DONE)
+
+
+@kernel
+def _test_predicate(near, scratch, predicate, words, event, first, translated):  # type: ignore[no-untyped-def]
+    """Add a predicate if it is true for the sorted ``words``. Return whether there was space."""
+    scratch.near.clock[0] += 2
+    if not is_near(near.predicates, predicate, translated.keys, words, scratch.near.words, scratch.near.clock[0]):
+        return True
+    return add_truth(event, np.int64(near.predicates.row[predicate]), first, scratch.row_entry, translated)

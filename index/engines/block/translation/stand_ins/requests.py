@@ -18,14 +18,19 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
 from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, add_truth
 from tocsin.index.engines.block.translation.entries.entry_table import fill_slots
 from tocsin.index.engines.block.translation.functions.recipes import NO_SOURCE, reads_fields
+from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
 from tocsin.index.engines.block.translation.side_indexes.points import COORDINATES, NO_POINT, find_names, read_point
-from tocsin.index.engines.block.translation.side_indexes.shapes import list_shapes
+from tocsin.index.engines.block.translation.side_indexes.shapes import choose_shapes, list_shapes
 from tocsin.index.engines.block.translation.stand_ins.compared_values import add_comparisons
 from tocsin.index.engines.block.translation.stand_ins.deriving import derive_values
+from tocsin.index.engines.block.translation.stand_ins.element_conditions import add_element_truths
 from tocsin.index.engines.block.translation.stand_ins.near_words import add_near_truths
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _SERVED = -1
+
+_MAX_SHAPES = 32
+"""Testing this many surviving shapes costs about as much as a lookup in a few grids."""
 
 
 @kernel
@@ -41,7 +46,10 @@ def serve_requests(tables, scratch, block, has_nodes, has_fields, translated):  
         point_source = np.int64(evaluator) - tables.shapes_evaluator
         if 0 <= point_source < len(tables.shapes.first_grid) - 1:
             if has_nodes:
-                status = _add_shapes(tables.shapes, scratch, point_source, block, events, translated)
+                status = _add_shapes(tables, scratch, point_source, block, events, translated)
+        elif evaluator == tables.conditions.evaluator:
+            if has_nodes:
+                status = add_element_truths(tables, scratch, block, events, translated)
         elif evaluator == tables.compare_evaluator:
             status = add_comparisons(tables, scratch, block, events, translated)
         elif evaluator == tables.near_evaluator:
@@ -83,9 +91,10 @@ def _group_requests(scratch, translated):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _add_shapes(shapes, scratch, source, block, events, translated):  # type: ignore[no-untyped-def]
+def _add_shapes(tables, scratch, source, block, events, translated):  # type: ignore[no-untyped-def]
     """Add the true geo predicates of one source if `read_point` finds all its points, and return a status."""
-    size, name_of = translated.size, translated.name_place
+    size, name_of, shapes = translated.size, translated.name_place, tables.shapes
+    evaluator, most = tables.shapes_evaluator + source, np.int64(_MAX_SHAPES)
     before = size[TERMS], size[KEY_BYTES], size[ENTRIES]
     find_names(shapes.forms, source, block, name_of)
     for event in events:
@@ -96,7 +105,14 @@ def _add_shapes(shapes, scratch, source, block, events, translated):  # type: ig
         if kind != COORDINATES or is_full:
             size[TERMS], size[KEY_BYTES], size[ENTRIES] = before
             return np.int64(DECLINED)
-        count = list_shapes(shapes, source, lat, lon, scratch.shape_rows)
+        count = list_survivors(
+            tables, scratch, evaluator, evaluator + 1, np.int64(event), most, np.int64(0), translated
+        )
+        if count == TOO_MANY:
+            count = list_shapes(shapes, source, lat, lon, scratch.shape_rows)
+        else:
+            listed = scratch.survivors.listed[:count]
+            count = choose_shapes(shapes.arrays, listed, tables.members.place, lat, lon, scratch.shape_rows)
         if not (reserve(translated, TERMS, count) & reserve(translated, ENTRIES, count)):
             return np.int64(NO_SPACE)
         for row in scratch.shape_rows[:count]:

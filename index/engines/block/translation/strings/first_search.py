@@ -9,7 +9,7 @@ from __future__ import annotations
 import numpy as np
 
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, NOT_SEARCHED
-from tocsin.index.engines.block.translation.guards.derivation import is_needed
+from tocsin.index.engines.block.translation.guards.checks import is_needed
 from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_terms
 from tocsin.index.engines.block.translation.guards.stamps import CALLED, NEEDED
 from tocsin.index.engines.block.translation.strings.string_tests import find_needle_hits, has_needle_groups

@@ -14,6 +14,7 @@ from tocsin.index.contract.arrays import load_group, read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import NEEDLE_ARRAYS, Int32s, StringTestArrays
 from tocsin.index.engines.block.matching.chunks.translated_block import (
+    ENTRIES,
     EVENTS,
     HITS,
     KEY_BYTES,
@@ -22,17 +23,22 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     TranslatedBlock,
     reserve,
 )
+from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.callbacks import call_back
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.case_maps import MAX_GROWTH, NO_MAP, CaseMap, fold_map, map_case
 from tocsin.index.primitives.text.needle_table import BEGIN, COLUMNS, END, FIRST_NEEDLE, WINDOW, NeedleTable
-from tocsin.index.primitives.text.pattern_index import PatternArrays, PatternIndex, find_patterns
+from tocsin.index.primitives.text.pattern_index import PatternArrays, PatternIndex, decide_wildcards, find_literals
+from tocsin.index.primitives.text.prefilter import choose_candidates, count_listed, list_candidates
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND
 from tocsin.index.primitives.text.substrings import has_needles, search_needles
 
 MAX_PENDING = 1 << 14
 """With this many pending pairs in a block of one event, `find_pattern_hits` has them decided before it goes on."""
+
+FEW_LISTED, _MEMBERS_PER_LISTED = 4, 8
+"""Above this many listed patterns, a string's survivors are tried. Each listed one is worth that many members."""
 
 _SPARE_BYTES = 2 + WINDOW
 """A search needs space for the bytes around a text, and for a window beyond them."""
@@ -48,6 +54,8 @@ class StringTables(NamedTuple):
         int32 [attributes]: the evaluator of each attribute's patterns, or -1 if it has none.
     first_pattern, first_needle
         The predicate ids of the first pattern and of the first needle.
+    few_listed
+        See `FEW_LISTED`.
     """
 
     needles: NeedleTable
@@ -56,6 +64,7 @@ class StringTables(NamedTuple):
     evaluator: Int32s
     first_pattern: int
     first_needle: int
+    few_listed: int
 
 
 class StringTests:
@@ -70,7 +79,9 @@ class StringTests:
             self._patterns = PatternIndex(tests.pattern_attribute, ByteRows(tests.pattern_data, tests.pattern_offsets))
         folds = np.diff(needles.groups[FIRST_NEEDLE::COLUMNS])[1::2].any()
         rows = first_row, first_row + len(tests.pattern_attribute)
-        self.tables = StringTables(needles, fold_map() if folds else NO_MAP, self._patterns.arrays, evaluator, *rows)
+        self.tables = StringTables(
+            needles, fold_map() if folds else NO_MAP, self._patterns.arrays, evaluator, *rows, FEW_LISTED
+        )
 
     def confirm(self, translated: TranslatedBlock, row_hit: Int32s) -> bool:
         """Replace the pending pairs by their hits, and return whether those fit. ``row_hit`` is as in `_add_hit`."""
@@ -146,7 +157,8 @@ def find_pattern_hits(tables, scratch, translated):  # type: ignore[no-untyped-d
     The flags of finished terms are cleared, so that another call continues in larger buffers.
     """
     keys, size, candidate = translated.keys, translated.size, scratch.patterns.candidate
-    for term in range(size[TERMS] if len(tables.patterns.is_wildcard) else 0):
+    patterns, first_row, is_linked = tables.strings.patterns, tables.strings.first_pattern, False
+    for term in range(size[TERMS] if len(patterns.is_wildcard) else 0):
         start, stop = translated.key_offsets[term], translated.key_offsets[term + 1]
         if not translated.needs_patterns[term] or start == stop or keys[start] != TEXT_KIND:
             continue
@@ -155,17 +167,55 @@ def find_pattern_hits(tables, scratch, translated):  # type: ignore[no-untyped-d
         if not reserve(translated, KEY_BYTES, MAX_GROWTH * (stop - start) + _SPARE_BYTES):
             return False
         group, start = np.int64(translated.attribute[term]), start + KIND_BYTES
-        matched, count = find_patterns(tables.patterns, scratch.patterns, group, keys, start, stop, size[KEY_BYTES])
+        found = find_literals(patterns, scratch.patterns, group, keys, start, stop, size[KEY_BYTES])
+        listed, count = count_listed(patterns.prefilter, scratch.patterns, group, found), np.int64(TOO_MANY)
+        if listed > tables.strings.few_listed:
+            if not is_linked:
+                _link_entries(translated)
+            is_linked, count = True, _choose_survivors(tables, scratch, group, term, listed, translated)
+        if count == TOO_MANY:
+            count = list_candidates(patterns.prefilter, scratch.patterns, group, found)
+        matched, count = decide_wildcards(patterns, scratch.patterns, count, keys, start, stop)
         if not (reserve(translated, HITS, matched) & reserve(translated, PENDING, count - matched)):
             return False
         for pattern in candidate[:matched]:
-            _add_hit(term, tables.first_pattern + pattern, scratch.row_entry, translated)
+            _add_hit(term, first_row + pattern, scratch.row_entry, translated)
         for test in candidate[matched:count]:
-            if test < 0 or not _is_known(tables.first_pattern + test, scratch.row_entry, translated):
+            if test < 0 or not _is_known(first_row + test, scratch.row_entry, translated):
                 translated.pending_term[size[PENDING]], translated.pending_test[size[PENDING]] = term, test
                 size[PENDING] += 1
         translated.needs_patterns[term] = False
     return True
+
+
+@inlined
+def _link_entries(translated):  # type: ignore[no-untyped-def]
+    """Link the entries of each term, from ``derived_first`` through ``sort_spare`` to -1. Neither is in use now."""
+    translated.derived_first[: translated.size[TERMS]] = -1
+    for entry in range(translated.size[ENTRIES]):
+        term = translated.log_term[entry]
+        translated.sort_spare[entry], translated.derived_first[term] = translated.derived_first[term], entry
+
+
+@inlined
+def _choose_survivors(tables, scratch, group, term, listed, translated):  # type: ignore[no-untyped-def]
+    """Find a term's candidates among the survivors of the events that have it. Return their number, or `TOO_MANY`."""
+    evaluator, events, count = np.int64(tables.strings.evaluator[group]), np.int64(0), np.int64(0)
+    entry = np.int64(translated.derived_first[term])
+    while entry >= 0:
+        events, entry = events + 1, np.int64(translated.sort_spare[entry])
+    most = min(_MEMBERS_PER_LISTED * listed // max(events, 1), tables.sizes[evaluator] // 2)
+    entry = np.int64(translated.derived_first[term])
+    while entry >= 0:
+        event, entry = np.int64(translated.log_event[entry]), np.int64(translated.sort_spare[entry])
+        count = list_survivors(tables, scratch, evaluator, evaluator + 1, event, most, count, translated)
+        if count == TOO_MANY:
+            return count
+    n = np.int64(0)
+    for member in scratch.survivors.listed[:count]:
+        if member >= tables.members.first_pattern:
+            scratch.patterns.candidate[n], n = member - tables.members.first_pattern, n + 1
+    return choose_candidates(tables.strings.patterns.prefilter, scratch.patterns, group, n)
 
 
 @inlined

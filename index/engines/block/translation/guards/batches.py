@@ -1,0 +1,45 @@
+"""Gives the evaluators that Python calls the survivors of many events at once."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
+from tocsin.index.primitives.jit.kernel import kernel
+
+BATCH_MEMBERS = 64
+"""A batch ends at the event with which it has this many survivors, because each is evaluated for all of its events."""
+
+_MEMBERS_PER_TRUTH = 4
+"""Considering this many members costs about as much as adding one true predicate to the block and matching it."""
+
+
+@kernel
+def list_batch(tables, scratch, first, stop, events, most, translated):  # type: ignore[no-untyped-def]
+    """List the survivors of some leading ``events`` (int64). Return the numbers of those events and of survivors.
+
+    The arguments are those of `list_survivors`. If it finds an event to have too many, that is the result for all.
+    """
+    count = np.int64(0)
+    for i in range(len(events)):
+        count = list_survivors(tables, scratch, first, stop, events[i], most, count, translated)
+        if count == TOO_MANY:
+            break
+        if count >= BATCH_MEMBERS:
+            return i + 1, count
+    return len(events), count
+
+
+@kernel
+def keep_survivors(tables, scratch, first, stop, event, start, rows, kept_start, kept, translated):  # type: ignore[no-untyped-def]
+    """Copy the arguments of `Results.add_truths`, without the predicates that are known not to survive."""
+    survivors, listed = scratch.survivors, np.int64(TOO_MANY)
+    count = kept_start[0] = np.int64(0)
+    for i in range(len(event)):
+        if listed == TOO_MANY or event[i] != event[i - 1]:
+            most = _MEMBERS_PER_TRUTH * (start[i + 1] - start[i])
+            listed = list_survivors(tables, scratch, first, stop, np.int64(event[i]), most, np.int64(0), translated)
+        for row in rows[start[i] : start[i + 1]]:
+            if listed == TOO_MANY or survivors.stamp[tables.members.of_row[row]] == survivors.clock[0]:
+                kept[count], count = row, count + 1
+        kept_start[i + 1] = count

@@ -1,0 +1,166 @@
+"""Tests guards for one event: which evaluators it needs, and which of their members.
+
+A member *survives* for an event if it is unguarded or one of its guards holds. An evaluator with many members has an
+index of them, whose work follows the members that the event may satisfy, whatever their guards say. The survivors are
+listed under the event's keys, whatever it satisfies. So each evaluator passes the cost of its index to `list_survivors`
+as a limit, and decides only the survivors if they can be listed within it.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+
+from tocsin.index.engines.block.format.layout import LAST, MATCH_ALL, NEGATED, ROW_SHIFT, Int32s, Int64s
+from tocsin.index.engines.block.translation.guards.facts import forget_terms, is_true, note_hits, note_terms
+from tocsin.index.engines.block.translation.guards.stamps import CALLED, NEEDED
+from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+
+TOO_MANY = -1
+"""In place of a number of survivors: the evaluator's index is cheaper."""
+
+_VISITED = 2
+"""In `Facts.is_set`: the predicate is true, and its guards have been tested."""
+
+
+@bundle
+class Survivors(NamedTuple):
+    """One thread's latest list of survivors. A member is in ``listed`` if its ``stamp`` equals ``clock[0]``."""
+
+    listed: Int32s
+    stamp: Int64s
+    clock: Int64s
+
+    @classmethod
+    def allocate(cls, members: int) -> Survivors:
+        """Allocate the space for a segment with this many members."""
+        return cls(np.empty(members, np.int32), np.zeros(members, np.int64), np.zeros(1, np.int64))
+
+
+@kernel
+def apply_guards(tables, scratch, translated, first, stop, count):  # type: ignore[no-untyped-def]
+    """Mark the evaluators as needed that an event calls for or that have no triggers, if one of their guards holds.
+
+    The event has the entries ``first`` to ``stop`` of the log. Evaluators without triggers are appended to the
+    ``count`` in ``scratch.called``, and the new number is returned.
+    """
+    guards, facts, state, terms = tables.guards, scratch.facts, scratch.state, translated.log_term[first:stop]
+    called, needed = scratch.clock[0] + CALLED, scratch.clock[0] + NEEDED
+    _note_event(facts, terms, translated)
+    for i in range(-1, 2 * len(terms) + facts.hits[0]):
+        key = _find_key(i, facts, terms, translated)
+        if key + 1 >= len(guards.key_start) or facts.is_set[key] == _VISITED:
+            continue
+        facts.is_set[key] = _VISITED
+        for run in range(guards.key_start[key], guards.key_start[key + 1]):
+            evaluator = guards.run_evaluator[run]
+            is_new = state[evaluator] < called
+            is_open = state[evaluator] == called or (is_new and tables.is_untriggered[evaluator])
+            if is_open and _run_holds(guards, run, tables.rows, facts, terms, translated):
+                if is_new:
+                    scratch.called[count] = evaluator
+                    count += 1
+                state[evaluator] = needed
+    forget_terms(facts, terms, translated)
+    return count
+
+
+@kernel
+def is_needed(guards, evaluator, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+    """Return whether one of an evaluator's guards holds for the event whose ``terms`` have just been noted."""
+    for i in range(-1, 2 * len(terms)):
+        key = _find_key(i, facts, terms, translated)
+        if key + 1 < len(guards.key_start) and facts.is_set[key] != _VISITED:
+            facts.is_set[key], stop = _VISITED, guards.key_start[key + 1]
+            run = lower_bound(guards.run_evaluator, guards.key_start[key], stop, evaluator)
+            is_listed = run < stop and guards.run_evaluator[run] == evaluator
+            if is_listed and _run_holds(guards, np.int64(run), rows, facts, terms, translated):
+                return True
+    return False
+
+
+@kernel
+def list_survivors(tables, scratch, first, stop, event, most, count, translated):  # type: ignore[no-untyped-def]
+    """Add an event's survivors of the evaluators ``first`` to ``stop`` to the ``count`` in ``scratch.survivors``.
+
+    Return their new number, or `TOO_MANY` if more than ``most`` members would have to be considered.
+    ``translated.offsets`` must still have each event's entries of the first phase.
+    """
+    guards, facts, survivors = tables.guards, scratch.facts, scratch.survivors
+    most -= guards.unguarded_start[stop] - guards.unguarded_start[first]
+    if most < 0:
+        return np.int64(TOO_MANY)
+    survivors.clock[0] += np.int64(count == 0)
+    count = _add_members(
+        guards.unguarded, guards.unguarded_start[first], guards.unguarded_start[stop], count, survivors
+    )
+    terms = translated.log_term[translated.offsets[event] : translated.offsets[event + 1]]
+    _note_event(facts, terms, translated)
+    for i in range(-1, 2 * len(terms) + facts.hits[0]):
+        key = _find_key(i, facts, terms, translated)
+        if key + 1 >= len(guards.key_start) or facts.is_set[key] == _VISITED:
+            continue
+        facts.is_set[key], end = _VISITED, np.int64(guards.key_start[key + 1])
+        run = lower_bound(guards.run_evaluator, np.int64(guards.key_start[key]), end, first)
+        while most >= 0 and run < end and guards.run_evaluator[run] < stop:
+            low, high, run = guards.run_start[run], guards.run_start[run + 1], run + 1
+            most = most - (guards.member_start[high] - guards.member_start[low]) if low < high else -1
+            for guard in range(low, high if most >= 0 else low):
+                if _holds(guards, guard, tables.rows, facts, terms, translated):
+                    begin = guards.member_start[guard]
+                    count = _add_members(guards.member, begin, guards.member_start[guard + 1], count, survivors)
+    forget_terms(facts, terms, translated)
+    return count if most >= 0 else np.int64(TOO_MANY)
+
+
+@inlined
+def _add_members(members, start, stop, count, survivors):  # type: ignore[no-untyped-def]
+    for member in members[start:stop]:
+        if survivors.stamp[member] != survivors.clock[0]:
+            survivors.stamp[member], survivors.listed[count] = survivors.clock[0], member
+            count += 1
+    return count
+
+
+@kernel
+def _note_event(facts, terms, translated):  # type: ignore[no-untyped-def]
+    note_terms(facts, terms, translated)
+    for term in terms:
+        note_hits(facts, translated.hit_row, translated.hit_start[term], translated.hit_stop[term])
+
+
+@inlined
+def _find_key(i, facts, terms, translated):  # type: ignore[no-untyped-def]
+    """Return one of an event's true predicates: `MATCH_ALL` at -1, then two for each term, and then the hits."""
+    if i < 0:
+        return np.int64(MATCH_ALL)
+    if i >= 2 * len(terms):
+        return np.int64(facts.hits[1 + i - 2 * len(terms)])
+    return np.int64(translated.exists_row[terms[i >> 1]] if i & 1 else translated.term_row[terms[i >> 1]])
+
+
+@inlined
+def _run_holds(guards, run, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+    """Return whether a run is too long to test, or one of its guards holds for the event whose ``terms`` are noted."""
+    first, stop = guards.run_start[run], guards.run_start[run + 1]
+    if not 0 < stop - first <= guards.most:
+        return True
+    for guard in range(first, stop):  # noqa: SIM110 -- compiled code
+        if _holds(guards, guard, rows, facts, terms, translated):
+            return True
+    return False
+
+
+@kernel
+def _holds(guards, guard, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+    union = False
+    for word in guards.words[guards.begin[guard] : guards.end[guard]]:
+        row = np.int64(word >> ROW_SHIFT)
+        union = union or is_true(row, guards.first_range, rows, facts, terms, translated) != (word & NEGATED != 0)
+        if word & LAST:
+            if not union:
+                return False
+            union = False
+    return True

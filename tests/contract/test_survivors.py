@@ -1,0 +1,192 @@
+"""Costly predicates are decided only for the pairs that survive their guards, which changes no answer."""
+
+import json
+import random
+from unittest.mock import Mock
+
+import pytest
+
+from tests.contract.support import expected, numbered, rows
+from tests.contract.test_two_phases import opened, scanned
+from tests.support.planning import planned
+from tests.support.seeds import seeds
+from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, HITS, REQUESTS
+from tocsin.index.engines.block.translation import translator
+from tocsin.index.engines.block.translation.evaluators import derived
+from tocsin.index.engines.block.translation.guards import batches, derivation
+from tocsin.index.engines.block.translation.stand_ins import element_conditions
+from tocsin.index.engines.block.translation.strings import string_tests
+from tocsin.index.events.event_block import EventBlock
+from tocsin.index.primitives.text.pattern_index import PatternIndex
+from tocsin.schemas.codecs.json_event import decode_event
+from tocsin.schemas.filters.parser import parse_filter
+
+CHEAP = (
+    *["k = {k}"] * 12,
+    *("k in ({k}, 7)", "k > {k}", "k != {k}", "t contains '{n}' and k = {k}", "lower(t) = 'x{n}'", "u exists"),
+)
+COSTLY = {
+    "plain elements": (
+        *("any a where (x > {n} and not y = {c})", "any a where (not x = {n} or y in (1, {c}))"),
+        *("any a where (not x exists and y < {c})", "any m where (@ > {n} and not @ = {c})"),
+        *("any a.b where (not z = {n} and z < {c})", "any a where (x in (0, 2, 4, 6, 8, 10, 12, {c}) and not b.z = 1)"),
+    ),
+    "other elements": (
+        *("any a where (x = {n} and any b where (not z = {c}))", "any a where (not x % {c} = 1)"),
+        *("any a where (x within ({n}, {c}))", "any a where (not s contains '{c}')", "any a where (not y = {c})"),
+    ),
+    "patterns": (
+        *("t matches 'X[0-{n}].*|{c}y'", "t matches '[A-Z][{n}-9].{{0,{c}}}'", "t glob 'X*{n}*' or t glob '?{c}*w'"),
+        *("upper(t) matches 'X{n}( W)?|{c}Y'", "s matches 'X[{n}-9]+|X{c}z'", "upper(t) = 'X{n}'"),
+    ),
+    "numbers": ("m % {c} in (0 ^2, 1 ^3)", "m * {c} + a.x > 20", "a.x * {c} - m / a.y in (2, 4 ^2)", "m + {c} > 12"),
+    "functions": ("substring(t, 1, {c}) in ('X1' ^2, 'X1 w')", "length(t) * {c} + a.x > 20", "length(t) % {c} = 2"),
+    "comparisons": ("m < field(a.x * {c})", "length(t) * {c} > field(m + a.y)", "substring(t, 1, {c}) = field(s)"),
+    "near": (
+        *("t has 'x{n}' within {c} words of 'w'", "s has 'x{n}' within {c} words of 'w'"),
+        "upper(t) has 'x{n}' within {c} words of 'w'",
+    ),
+    "points": ("p within {c}0 km of ({n}, 1)", "p within box (0, 0, 1.{c}, {n}.5)", "q within {c}0 km of (1, {n})"),
+    "counts": ("at least 2 of (m = {n}, m < field(a.x), a.y < {c}, u is explicit null)", "u is explicit null"),
+}
+SHAPES = (
+    *["{0} and ({2})"] * 6,
+    *("{0} and not ({2})", "({0} or {1}) and ({2})", "{0} and ({2}) or {1} and ({3})", "{0} and ({2} or {3})"),
+)
+
+
+def draw_filter(rng, costly, tenants):
+    pools = CHEAP, CHEAP, costly, costly
+    tests = (
+        rng.choice(own).format(k=rng.randrange(tenants), n=rng.randrange(3), c=rng.randrange(2, 99)) for own in pools
+    )
+    return rng.choice(SHAPES if rng.random() < 0.98 else ("{2}", "not {0} and ({2})")).format(*tests)
+
+
+def draw_record(rng, tenants):
+    def some(draw):
+        return rng.choice((draw(), [draw() for _ in range(rng.randrange(4))]))
+
+    def draw_text():
+        return f"X{rng.randrange(3)}{rng.choice(('', ' w'))}"
+
+    def draw_element():
+        inner = some(lambda: {"z": rng.randrange(3)})
+        return without_some({"x": rng.randrange(4), "y": some(lambda: rng.randrange(3)), "b": inner, "s": draw_text()})
+
+    def draw_point():
+        return {"lat": rng.uniform(0, 2), "lon": rng.uniform(0, 2)}
+
+    def without_some(fields):
+        return {name: one for name, one in fields.items() if rng.random() < 0.9}
+
+    fields = {"k": rng.sample(range(tenants), rng.choice((1, 1, 2))), "t": some(draw_text), "s": draw_text()}
+    fields |= {"a": some(draw_element), "m": some(lambda: rng.choice((0, 1, 2, 6, 2.5, "x")))}
+    return without_some(fields | {"p": draw_point(), "q": some(draw_point), "u": rng.choice((1, None))})
+
+
+def check(filters, *blocks):
+    """Compare each block of records with the oracle, scanned and parsed. Return the number of matches."""
+    matcher, population, matches = opened(*filters), numbered(map(parse_filter, filters)), 0
+    for records in blocks:
+        events = [decode_event(json.dumps(record).encode()) for record in records]
+        wanted = expected(population, events)
+        assert rows(matcher, scanned(matcher, records)) == wanted, (filters, records)
+        assert rows(matcher, EventBlock.from_events(events)) == wanted, (filters, records)
+        matches += len(wanted)
+    return matches
+
+
+@pytest.mark.parametrize("kind", [*COSTLY, "all"])
+@pytest.mark.parametrize("seed", seeds(2, 20))
+def test_survivors_give_the_oracles_scores(seed, kind, monkeypatch):
+    rng, costly = random.Random(seed), COSTLY.get(kind) or sum(COSTLY.values(), ())
+    if seed % 2:
+        monkeypatch.setattr(translator, "MANY_TRUTHS", 0)
+        monkeypatch.setattr(translator, "FEW_MEMBERS", 0)
+        monkeypatch.setattr(string_tests, "FEW_LISTED", 0)
+        monkeypatch.setattr(derivation, "MAX_GUARDS", 3)
+    matches = 0
+    for count, tenants in ((3, 3), (20, 8), (100, 30)):
+        filters = [draw_filter(rng, costly, tenants) for _ in range(count)]
+        records = [draw_record(rng, tenants) for _ in range(12)]
+        matches += check(filters, records, records[:1], records[1:2], records[2:5])
+    assert matches > 5
+
+
+@pytest.mark.parametrize(
+    "costly",
+    ["substring(t, 1, {c}) in ('ab' ^2, 'b' ^3)", "n * {c} > field(length(t))", "p within {c} km of (0, 0)"],
+)
+def test_a_block_of_several_batches_gives_the_oracles_scores(costly):
+    """The last events have too many survivors, so they get all members."""
+    tenants = range(2 * batches.BATCH_MEMBERS + 9)
+    filters = [f"k = {k} and {costly.format(c=k + 2)}" for k in tenants]
+    points = [{"lat": 0.3, "lon": 0}, {"lat": 1, "lon": 1}]
+    keys = [*tenants[:66], list(tenants), 5]
+    records = [{"k": k, "t": ["ab", "b"], "n": (1 + n % 3) / 20, "p": points} for n, k in enumerate(keys)]
+    assert check(filters, records) > 50
+
+
+def tenants_of(costly):
+    return opened(*(f"k = {n} and {costly.format(n=n + 2)}" for n in range(300)))
+
+
+@pytest.mark.parametrize(
+    ("costly", "needs_python"),
+    [
+        ("any order where (total > {n} and not region = 'x')", False),
+        ("any order where (total > {n} and not region contains 'x')", True),
+        *(
+            ("price * {n} + order.total > 9", False),
+            ("price % {n} >= 0", False),
+            ("t glob '*w*' and t glob '?*{n}*'", False),
+        ),
+        *(("p within {n} km of (1, 1)", False), ("t has 'v' within {n} words of 'w'", False)),
+        *(("substring(t, 1, {n}) starts with 'v'", True), ("price * {n} > field(price)", True)),
+    ],
+)
+def test_an_event_gets_only_the_results_of_its_own_tenant(costly, needs_python):
+    fields = {"order": [{"total": 500, "region": "x"}, {"total": 400}], "price": 3, "p": [1, 1]}
+    records = [{"k": k, "t": "v w 2 3 4 5", **fields} for k in range(4)]
+    matcher = tenants_of(costly)
+    assert [match[:2] for match in rows(matcher, scanned(matcher, records))] == [(k, k) for k in range(4)]
+    size = planned(matcher, scanned(matcher, records))[0].size
+    assert size[ENTRIES] + size[HITS] < 12 * len(records)
+    assert (size[REQUESTS] > 0) == needs_python
+
+
+@pytest.mark.parametrize("pattern", [r".*\b(w|x{n})\b.*", ".*[a-z]|{n}"], ids=["common literal", "no literal"])
+def test_re2_gets_only_the_patterns_of_the_events_tenants(pattern, monkeypatch):
+    confirmed, confirm = [], PatternIndex.confirm
+    monkeypatch.setattr(PatternIndex, "confirm", lambda *call: confirmed.extend(call[1]) or confirm(*call))
+    matcher, records = tenants_of(f"t matches '{pattern}'"), [{"k": k, "t": "v w"} for k in (3, 200, 3)]
+    assert [match[:2] for match in rows(matcher, scanned(matcher, records))] == [(0, 3), (1, 200), (2, 3)]
+    assert len(confirmed) == 2
+    assert min(confirmed) >= 0, "no bucket is matched"
+
+
+def test_python_computes_only_the_functions_of_the_events_tenants(monkeypatch):
+    monkeypatch.setattr(derived, "_add_members", add := Mock(wraps=derived._add_members))
+    matcher = tenants_of("substring(t, {n}) = 'x'")
+    assert len(rows(matcher, scanned(matcher, [{"k": 0, "t": "ax"}, {"k": 1, "t": "ax"}]))) == 1
+    assert [call.args[0].args for call in add.call_args_list] == [((2,), (3,))]
+
+
+def test_many_surviving_conditions_go_to_the_nested_index():
+    filters = [f"any a where (not x = {n})" for n in range(element_conditions.SPARE_TESTS // 8)]
+    matcher, records = opened(*filters), [{"a": [{"x": 1}, {"x": 1}]}] * 12
+    assert planned(matcher, scanned(matcher, records[:1]))[0].size[REQUESTS] == 0
+    assert planned(matcher, scanned(matcher, records))[0].size[REQUESTS] > 0
+    assert len(rows(matcher, scanned(matcher, records))) == 12 * (len(filters) - 1)
+
+
+def test_conditions_that_compile_alike_are_all_decided():
+    filters = ["any a where (not x = 1 and not y = 2)", "any a where (not (x = 1 or y = 2))", "any a where (not x = 2)"]
+    assert check(filters, [{"a": [{"x": 1}, {"x": 2}]}, {"a": [{"x": 2, "y": 2}, {"x": 2, "y": 2}]}]) == 3
+
+
+@pytest.mark.parametrize("sizes", [(1, 1001, 1), (2, 500, 1), (2, 501, 1), (1, 40, 26), (3, 3, 3), (2, 0, 2)])
+def test_a_formula_over_several_arrays_keeps_the_limit_on_pairs(sizes):
+    record = {name: list(range(size)) for name, size in zip("abc", sizes, strict=True)}
+    assert check(["a + b * c in (0, 2 ^2)", "a / b - c exists", "a - b + c > 3", "not a + b < 0"], [record]) > 0
