@@ -210,7 +210,8 @@ def _list_variables(template: Template, family: Family) -> list[Variable]:
     groups = {site.group for site, source in zip(template.sites, template.sources, strict=True) if source}
     found: dict[object, Variable] = {}
     for place, (site, source) in enumerate(zip(template.sites, template.sources, strict=True)):
-        if site.group in groups:
+        is_unscored = site.role is roles.WEIGHT and source is None and site.value == 0  # it has no placeholder
+        if site.group in groups and not is_unscored:
             # The weight of a list is at several sites. Any other literal that is must be related to itself.
             key = (site.group, source or site.value) if site.role is roles.WEIGHT else place
             if key not in found:

@@ -48,6 +48,11 @@ def test_a_record_that_ends_anywhere_is_split_without_reading_past_it():
         assert [family.rows.tolist() for family in split_records(ByteRows.of([record[:end]] * 2), 1)] in ([], [[0, 1]])
 
 
+@pytest.mark.parametrize("text", ["a = 'x{}'^0", "a in ('x{}'^0, 'y'^2)", "t has 'w{}'^0 and b = 1"])
+def test_a_weight_of_zero_does_not_keep_rows_from_being_bound(text):
+    assert bind([{"filter": text.format(row)} for row in range(40)], lints=True) == [list(range(40))]
+
+
 @pytest.mark.parametrize("kind", KINDS)
 def test_nearly_all_saved_searches_are_bound(kind):
     source = SavedSearches()
