@@ -83,6 +83,20 @@ def test_at_least_does_not_expand_exponentially():
     assert sum(isinstance(node, In) for node in flat_tree(normalise(small)).nodes) <= 34
 
 
+@pytest.mark.parametrize(("size", "has_side_index"), [(7, False), (12, False), (24, True)])
+def test_at_least_gives_the_oracles_answers_for_every_count(size, has_side_index):
+    forms = ("a = {}", "not a = {}", "t has 'w{}'", "t contains '{}.'", "b > {}", "a in ({}, 0)", "a within (1, {})")
+    args = ", ".join(forms[n % len(forms)].format(n) for n in range(size))
+    filters = [f"{before}at least {n + 1} of ({args})" for n in range(size) for before in ("", "c = 1 and not ")]
+    rng, events = random.Random(size), []
+    for share in range(0, size + 1, 1 + size // 16):
+        drawn = tuple(rng.sample(range(size), share))
+        text = " ".join(f"w{n}." for n in drawn)
+        events.append(Event({"b": (share,), "c": (1,), "t": (text,)} | ({"a": drawn} if drawn else {})))
+    matcher = agree(BlockEngine(), numbered(map(parse_filter, filters)), events)
+    assert (matcher._side is not None) == has_side_index
+
+
 def test_only_predicates_on_structure_read_the_record_and_do_so_once_per_block():
     calls = []
     block = EventBlock.from_events([Event({"a": (1,)}, source=lambda: calls.append(1) or {"a": [1, None]})])

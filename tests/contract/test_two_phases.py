@@ -32,7 +32,7 @@ EXPENSIVE = (
     *("upper(t) contains 'TWO'", "t matches '[a-z ]+'", "t has 'two'", "n % 2 = 1", "substring(t, 5) = 'two'", "* = 7"),
     *("any items where (x = 1 and y = 2)", "p within 1 km of (52.5, 13.4)", "n = field(m)", "items.* = 2"),
     *("count(items) + 1 = 3", "items is distinct from field(p)", "t has 'one' within 0 words of 'two'"),
-    "at least 2 of (n = 7, m = 7, a = 1, b = 1, c = 1, d = 1, e = 1)",
+    "at least 2 of (n = 7, m = 7, a = 1 and b = 1)",
 )
 CHEAP = (
     *("k = 'a3'", "k in ('a3', 'b', 'c', 'd', 'e', 'f')", "i between 3 and 3.5", "upper_k = 'A3' and i >= 0"),

@@ -69,6 +69,8 @@ PREDICATES = (
     *("a within ('<word>', '<word>')", "a equals ('<word>', '<word>')", "a contains all ('<word>', '<word>')"),
     *("a in ('<word>'^<float>, '<word>'^<high>)", "a in ('<word>', '<word>')^-<float>", "a in ('x'^<low>, 'x'^<low>)"),
     *("(a = '<word>' or n = <low>^<float>)^<high>", "n > <low>^<float>", "a <> '<word>'", "\"a\" = '<word>'"),
+    *("a = '<word>'^0", "a in ('<word>'^0, '<word>'^<float>)", "t has any ('<word>', '<phrase>')^0", "n > <low>^0"),
+    "at least 3 of (t has '<word>', t has '<phrase>', n > <low>, a = '<word>', m = 1, not n = <high>, m < <low>)",
     *("n > <low>", "n <= <float>", "n between <low> and <high>", "<float> < n < <high>", "-<high> <= n < <low>"),
     *("n between 1 and <high>", "not n >= <high>", "a between '<word>' and '<word>'", "a >= '<word>'"),
     *("at > time '<time>'", "at between time '<time>' and time '<later>'", "at = time '<time>'"),

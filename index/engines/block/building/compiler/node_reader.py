@@ -7,14 +7,15 @@ does: that would take most of a build's time, and a contradiction evaluates to f
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, TypeAlias
 
+from tocsin.index.engines.block.building.compiler.counting import can_expand, expand_count
 from tocsin.index.engines.block.building.compiler.leaves import Leaves
 from tocsin.index.engines.block.building.compiler.needle_leaves import NEEDLE_LEAVES, join_needles, read_needles
 from tocsin.index.engines.block.building.compiler.nodes import FALSE, TRUE, Branch, LiteralNode, Test
 from tocsin.index.engines.block.building.predicates.vocabulary import Vocabulary
-from tocsin.schemas.expression import And, Exists, Expression, In, Leaf, Not, NotIn, Or, Range, Within
+from tocsin.schemas.expression import And, AtLeast, Exists, Expression, In, Leaf, Not, NotIn, Or, Range, Within
 from tocsin.schemas.semantics.logic.flat_elements import flatten_elements
 from tocsin.schemas.semantics.logic.normal_form import can_score, is_empty_range
 from tocsin.schemas.semantics.logic.reduction import reduce_leaf
@@ -120,6 +121,18 @@ class NodeReader:
             return self.read(flatten_elements(leaf), polarity)
         return self._read_leaf(leaf, polarity)
 
+    def _read_count(self, leaf: AtLeast, is_negated: bool) -> Test:
+        """Fewer than k of n arguments are true if more than n - k are false."""
+
+        def join(is_and: bool, tests: Iterable[Test]) -> Test:
+            args: list[Test] = []
+            for test in tests:
+                add_argument(test, is_and, args)
+            return self.join(is_and, args)
+
+        tests = [self.read(arg, NEGATED if is_negated else SILENT) for arg in leaf.args]
+        return expand_count(len(tests) - leaf.count + 1 if is_negated else leaf.count, tests, join)
+
     def _read_leaf(self, leaf: Leaf, polarity: Polarity) -> Test:
         is_negated = polarity == NEGATED
         if type(leaf) is In:
@@ -132,6 +145,8 @@ class NodeReader:
             return needles
         if (reduced := reduce_leaf(leaf)) is not leaf:
             return self.read(reduced, polarity)
+        if type(leaf) is AtLeast and can_expand(leaf):
+            return self._read_count(leaf, is_negated)
         if type(leaf) is Range and is_empty_range(leaf):
             return TRUE if is_negated else FALSE
         test = LiteralNode(self.vocabulary.literal(leaf) ^ is_negated)
