@@ -30,7 +30,7 @@ from tocsin.index.segments.segment import Segment, split_by_policy
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions, encode_body
 from tocsin.index.segments.word_usage import uses_stems
 from tocsin.schemas.codecs.wire_expression import encode_expression
-from tocsin.schemas.expression import Compare, Keywords, Leaf, Near
+from tocsin.schemas.expression import FIELDS, Compare, Keywords, Leaf, Near
 from tocsin.schemas.functions import stems
 from tocsin.schemas.functions.stems import STEM
 from tocsin.schemas.predicates import chains_of, inputs_of, iterate_leaves
@@ -49,15 +49,19 @@ _SECONDS_PER_EVALUATION, _SECONDS_PER_BYTE = 15e-6, 50e-9
 _SECONDS_PER_SPLIT_BYTE = 1e-6
 """The same for each predicate that divides a text into words, which the oracle does anew for each."""
 
+_SECONDS_PER_PAIR = 1e-6
+"""The same for each pair of values in a comparison of fields, all of which the oracle tries."""
+
 _USUAL_BYTES = 200
 """An expression with a longer JSON text counts as several subscriptions."""
 
 
 class _Cost(NamedTuple):
-    """The assumed seconds of a direct evaluation, for each event and for each byte of the events."""
+    """The assumed seconds of a direct evaluation, for each event, each byte and each pair of values in arrays."""
 
     per_event: float
     per_byte: float
+    per_pair: float = 0.0
 
 
 _DECODING, _UNLIMITED = _Cost(_SECONDS_PER_EVALUATION, _SECONDS_PER_BYTE), _Cost(math.inf, math.inf)
@@ -101,9 +105,11 @@ class DirectEvaluation:
 
     def is_cheaper(self, texts: Sequence[bytes]) -> bool:
         """Return whether the measured tail should be evaluated directly for these events too."""
-        if self._total is None or self._total == _UNLIMITED:
+        if self._total is None or self._total.per_event == math.inf:
             return self._total is None
         expected = len(texts) * self._total.per_event + sum(map(len, texts)) * self._total.per_byte
+        if self._total.per_pair and (pairs := sum(map(_count_pairs, texts))):
+            expected += pairs * self._total.per_pair
         return self.seconds + expected < BUILD_SECONDS
 
     def segments(self, engine: Engine, subscriptions: Collection[Subscription]) -> list[LiveSegment]:
@@ -121,15 +127,28 @@ class DirectEvaluation:
 
 
 def _cost_of(subscription: Subscription) -> _Cost:
-    """Estimate the cost of a subscription. A comparison of fields tries all pairs of values, so it has no bound."""
+    """Estimate the cost of a subscription. It has no bound if it compares the results of a function that has many."""
     expression = scoped_expression(subscription)
     leaves = list(iterate_leaves(expression))
-    if Compare in map(type, leaves):
+    compared = [leaf for leaf in leaves if type(leaf) is Compare]
+    functions = [
+        one for leaf in compared for side in inputs_of(leaf).values() for _, own in chains_of(side) for one in own
+    ]
+    if any(map(_splits_words, compared)) or any(one.function == FIELDS for one in functions):
         return _UNLIMITED
     if not stems.version() and uses_stems(subscription):  # the oracle would raise; in an index it matches nothing
         return _UNLIMITED
     size, splits = max(1.0, len(encode_expression(expression)) / _USUAL_BYTES), sum(map(_splits_words, leaves))
-    return _Cost(size * _SECONDS_PER_EVALUATION, size * (_SECONDS_PER_BYTE + splits * _SECONDS_PER_SPLIT_BYTE))
+    per_pair = math.inf if any(one.other is not None for one in functions) else len(compared) * _SECONDS_PER_PAIR
+    return _Cost(
+        size * _SECONDS_PER_EVALUATION, size * (_SECONDS_PER_BYTE + splits * _SECONDS_PER_SPLIT_BYTE), per_pair
+    )
+
+
+def _count_pairs(text: bytes) -> int:
+    """Return a bound on the pairs of values in the arrays of a JSON text, or 0 if none has several."""
+    commas = text.count(b",", text.find(b"["), text.rfind(b"]")) if b"[" in text else 0
+    return commas and (commas + 1) ** 2
 
 
 def _splits_words(leaf: Leaf) -> bool:

@@ -59,14 +59,28 @@ def test_an_expensive_call_indexes_the_tail_first(matcher, builds, events):
         (f"b = 1 or text has any {tuple(f'a {n}' for n in range(500))}", [{"b": 1, "text": "a " * 20_000}]),
         ("b = 1 or text has 'storm'", [{"b": 1, "text": "a " * 15_000}]),
         ("b = 1 or words(text) = 'storm'", [{"b": 1, "text": "a " * 15_000}]),
-        ("b = 1 or any c where (x = field(y))", [{"b": 1}]),
+        ("b = 1 or any c where (x = field(y))", [{"b": 1, "c": {"x": [*range(100)], "y": [*range(100)]}}]),
+        ("b = 1 or x * y = field(y)", [{"b": 1, "x": [1, 2]}]),
     ],
-    ids=["long list", "many phrases", "a word in a long text", "a function of words", "every pair of values"],
+    ids=[
+        "long list",
+        "many phrases",
+        "a word in a long text",
+        "a function of words",
+        "every pair of values",
+        "pairs of pairs",
+    ],
 )
 def test_an_expensive_subscription_is_indexed_first(matcher, builds, text, events):
     matcher.add("new", text)
     assert ids(matcher.match_many(events)[-1]) == ["new"]
     assert builds == [1]
+
+
+def test_a_comparison_of_few_values_needs_no_build(matcher, builds):
+    matcher.add("new", "c > field(d)")
+    assert ids(matcher.match({"c": [1, 5], "d": 3})) == ["new"]
+    assert builds == []
 
 
 def test_events_in_a_row_index_the_tail_once(matcher, builds, monkeypatch):
