@@ -48,7 +48,7 @@ def _draw_event(case: Case, tenant: int, size: int, rng: random.Random) -> dict[
 
 def _combine(draws: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Give each field its first value in each draw."""
-    fields = {}
+    fields: dict[str, Any] = {}
     for name in draws[0]:
         values = [draw[name] for draw in draws]
         if all(isinstance(value, dict) and name in value for value in values):  # a level of a nested path

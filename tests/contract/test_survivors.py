@@ -173,6 +173,15 @@ def test_python_computes_only_the_functions_of_the_events_tenants(monkeypatch):
     assert [call.args[0].args for call in add.call_args_list] == [((2,), (3,))]
 
 
+def test_an_attribute_does_not_call_for_the_formulas_of_other_tenants():
+    filters = [
+        f"k = {n} and {one}" for n in range(70) for one in (f"abs(a % {n + 2}) < 1", f"not length(t) * {n} + a > 9")
+    ]
+    tables = opened(*filters, "abs(a - 1) > 3")._tables.tables
+    assert len(tables.trigger) == 1
+    assert check(filters, [{"k": 1, "a": 6, "t": "x"}, {"k": [2, 3]}, {"a": 6}, {"k": 9, "a": 11, "t": "x"}]) == 5
+
+
 def test_many_surviving_conditions_go_to_the_nested_index():
     filters = [f"any a where (not x = {n})" for n in range(element_conditions.SPARE_TESTS // 8)]
     matcher, records = opened(*filters), [{"a": [{"x": 1}, {"x": 1}]}] * 12

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -10,6 +11,7 @@ import numpy as np
 from tocsin.index.contract.arrays import load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import (
+    MATCH_ALL,
     Bools,
     Int32s,
     Int64s,
@@ -59,6 +61,9 @@ from tocsin.schemas.semantics.logic.attribute_names import (
     parse_derivation,
     sole_path,
 )
+
+_MANY_EVALUATORS = 64
+"""An event calls for this many in about the time of testing its guards."""
 
 
 @bundle
@@ -282,7 +287,7 @@ class SegmentTables:
         first_needle = self.strings.tables.first_needle
         guards = derive_guards(rows, postings, scores, members.of_row, members.evaluator, first_needle)
         count = len(guards.is_unguarded)
-        called, is_untriggered = _list_triggers(self.evaluators, ordinal, guards.is_unguarded)
+        called, is_untriggered = _list_triggers(self.evaluators, ordinal, guards)
         called += [(tested, tests.item(tested)) for tested in np.flatnonzero(tests >= len(self.evaluators)).tolist()]
         counts = np.full((2, count), -1, np.int32)
         for number, path in derived.counted.items():
@@ -374,13 +379,13 @@ class SegmentTables:
 
 
 def _list_triggers(
-    evaluators: Sequence[Evaluator], ordinal: Mapping[str, int], is_unguarded: Bools
+    evaluators: Sequence[Evaluator], ordinal: Mapping[str, int], guards: Guards
 ) -> tuple[list[tuple[int, int]], Bools]:
     """Return the pairs of a list of `Tables.trigger` and an evaluator, and `Tables.is_untriggered`."""
-    attributes = len(ordinal)
+    attributes, is_unguarded, guarded = len(ordinal), guards.is_unguarded, _find_selective(evaluators, guards)
     called, is_untriggered = [], np.zeros(len(is_unguarded), np.bool_)
     for number, evaluator in enumerate(evaluators):
-        if evaluator.triggers is not None:
+        if evaluator.triggers is not None and number not in guarded:
             called += [(ordinal[name], number) for name in evaluator.triggers]
         elif is_unguarded[number]:
             called.append((attributes + EVERY_EVENT, number))
@@ -390,6 +395,24 @@ def _list_triggers(
             called.append((attributes + UNKNOWN_STRUCTURE, number))
         called += [(attributes + FIRST_ARRAY + ordinal[path], number) for path in evaluator.arrays]
     return called, is_untriggered
+
+
+def _find_selective(evaluators: Sequence[Evaluator], guards: Guards) -> set[int]:
+    """Return the functions that their guards find faster than their triggers: many share those, but few each key."""
+    if len(evaluators) <= _MANY_EVALUATORS:
+        return set()
+    runs = np.diff(guards.key_start)
+    is_common = (runs > _MANY_EVALUATORS) | (np.arange(len(runs)) == MATCH_ALL)
+    is_selective = ~guards.is_unguarded
+    is_selective[guards.run_evaluator[is_common.repeat(runs)]] = False
+    sharing = Counter(name for evaluator in evaluators for name in evaluator.triggers or ())
+    return {
+        number
+        for number, evaluator in enumerate(evaluators)
+        if evaluator.attributes
+        and is_selective[number]
+        and any(sharing[name] > _MANY_EVALUATORS for name in evaluator.triggers or ())
+    }
 
 
 def _by_first(items: Sequence[tuple[int, ...]], groups: int, columns: int) -> list[Any]:

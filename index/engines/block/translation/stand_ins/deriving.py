@@ -51,7 +51,7 @@ def derive_values(tables, scratch, evaluator, block, events, translated):  # typ
         steps = recipes.steps[recipes.start[source]]
         if steps & JOIN and count_bytes(block, events, recipes.base[source], translated.ordinal) > MAX_TEXT_BYTES:
             return np.int64(DECLINED)
-        members = 1 if steps else recipes.start[source + 1] - recipes.start[source]
+        members = 1 if steps else recipes.start[source + 1] - recipes.start[source]  # type: ignore[assignment]
     before = size[TERMS], size[KEY_BYTES], size[ENTRIES], size[HITS]
     translated.clock[0] += 1
     for event in events:
