@@ -151,7 +151,10 @@ def test_a_point_is_tested_against_few_of_many_geofences():
     block = EventBlock.from_events([event(p=[fence.lon, fence.lat]) for fence in fences[:200]])
     tests, found = ShapeTests(parts_below(parts, "shapes"), [("p", None)]), []
     (evaluator,) = tests.evaluators
-    evaluator.run(block, np.arange(block.size), SimpleNamespace(add_truths=lambda *truths: found.append(truths)))
+    results = SimpleNamespace(
+        add_truths=lambda *truths: found.append(truths), batch_survivors=lambda own: [(own, None)]
+    )
+    evaluator.run(block, np.arange(block.size), results)
     ((events, start, _),) = found
     assert events.tolist() == list(range(block.size))
     assert np.diff(start).min() >= 1

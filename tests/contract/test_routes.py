@@ -57,7 +57,7 @@ PREDICATE_EXAMPLES = {
     nodes.Keywords: ("x has 'red fox'", {"x": "a red fox"}, {"x": "a fox, red"}),
     nodes.Element: ("any x where (u = 1 and v = 2)", {"x": [{"u": 1, "v": 2}, {}]}, {"x": [{"u": 1}, {"v": 2}]}),
     nodes.AtLeast: (
-        "at least 3 of (x = 1, x = 2, x = 3, x = 4, x = 5, x = 6, x = 7, x = 8)",
+        "at least 3 of (x = 1, x = 2, x = 3, x = 4, x = 5, x = 6, x = 7 and y = 8)",
         {"x": [1, 3, 5]},
         {"x": [1, 3]},
     ),

@@ -16,7 +16,7 @@ from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.expression import Or, Range
 from tocsin.schemas.records import Event, Subscription
 
-DIGESTS = {1: "d78339b27d17a16c", 2: "97c4fc257c8a4e09", 3: "f3815a2401ce288c", 4: "af8dc1e6ee3ed93f"}
+DIGESTS = {1: "d78339b27d17a16c", 2: "97c4fc257c8a4e09", 3: "f3815a2401ce288c", 4: "2bbd7182b0ff6e15"}
 """The digest of the examples' form under each version. Add a line for a new version; edit one only to add examples."""
 
 RECORDS = [
@@ -26,6 +26,7 @@ RECORDS = [
     {"filter": "t has 'red' or t has 'fox' ^2 or a in (1 ^3, 2)", "mode": "threshold", "threshold": 0.5},
     {"filter": "t has all ('Straße', 'ÉCOLE') and t has prefix 'ab' and t has none ('x y')"},
     {"filter": "price * 3 + 1 > 10 and at >= timestamp '2026-05-01 10:00:00' and name ilike '%an_%'"},
+    {"filter": "at least 3 of (x = 1, x = 2, x = 3, x = 4, x = 5, x = 6, x = 7, x = 8)"},
     {"event_pattern": {"detail": {"n": [{"numeric": [">", 1, "<=", 5]}], "s": [{"anything-but": ["x"]}]}}},
 ]
 
