@@ -64,7 +64,7 @@ class BulkProducer:
     @classmethod
     def of(cls, producer: Producer) -> Self | None:
         """Return None unless the producer's layout is known. A subclass with its own ``produce`` needs each record."""
-        if confluent_kafka.__version__ not in CHECKED_VERSIONS or (library := _load_library()) is None:
+        if str(confluent_kafka.__version__) not in CHECKED_VERSIONS or (library := _load_library()) is None:
             return None
         is_plain = isinstance(producer, cimpl.Producer) and type(producer).produce is cimpl.Producer.produce
         return cls(producer, library) if is_plain else None
