@@ -12,10 +12,10 @@ from pathlib import Path
 import msgspec
 import psutil
 
-from benchmarks import backlog
 from benchmarks.alerts.job import JobRound
 from benchmarks.alerts.probe import Cost
 from benchmarks.alerts.state import StateRow
+from benchmarks.backlog import run as backlog
 from benchmarks.bulk_load.report import Outcome
 from benchmarks.churn.run import Row as ChurnRow
 from benchmarks.dataframes.run import Row as FrameRow

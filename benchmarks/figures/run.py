@@ -17,10 +17,10 @@ from functools import cache
 import psutil
 from rich.console import Console
 
-from benchmarks import backlog
 from benchmarks.alerts import costs
 from benchmarks.alerts.job import measure_job
 from benchmarks.alerts.state import measure_state
+from benchmarks.backlog import run as backlog
 from benchmarks.bulk_load.run import Load, measure_load
 from benchmarks.churn import run as churn
 from benchmarks.churn.peers import PEERS

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from statistics import median
 
-from benchmarks import backlog
 from benchmarks.alerts.costs import format_present_costs
 from benchmarks.alerts.run import format_rounds, format_states
+from benchmarks.backlog import run as backlog
 from benchmarks.churn.peers import PEERS
 from benchmarks.figures.results import Figures, PeerRun
 from benchmarks.support.samples import (

@@ -23,11 +23,11 @@ import msgspec
 import numpy as np
 from rich.console import Console
 
+from benchmarks.backlog.patterns import MATCHING_SHARES, OutputCheck, patterns
+from benchmarks.backlog.streams_peer import peer_command
 from benchmarks.harness.empty_pipeline import pipeline_command
 from benchmarks.harness.flights import flights, running_job
 from benchmarks.harness.job import Command
-from benchmarks.harness.patterns import MATCHING_SHARES, OutputCheck, patterns
-from benchmarks.harness.streams_peer import peer_command
 from benchmarks.support import command, tables
 from benchmarks.support.releases import RELEASES, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
@@ -245,7 +245,3 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--seconds", type=command.amount, default=10.0, help="of each steady load")
     parser.add_argument("--rounds", type=command.count, default=3)
     return parser.parse_args(argv)
-
-
-if __name__ == "__main__":
-    command.run(main)
