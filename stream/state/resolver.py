@@ -116,7 +116,8 @@ class Resolver:
             earlier_task, earlier_ids = self._new.pop()
             self._uncontested.update(zip(to_list(earlier_ids), repeat(earlier_task)))
         changes = dict(zip(to_list(keys), map(decode_entry, to_list(values)), strict=True))
-        known |= self._store.find([id_ for id_, old in known.items() if self._lacks_record(id_, old, changes[id_])])
+        if lacking := [id_ for id_, old in known.items() if self._lacks_record(id_, old, changes[id_])]:
+            known |= self._store.find(lacking)
         changed: dict[bytes, Entry] = {}
         for id_, change in changes.items():
             old = known[id_].entry if id_ in known else None

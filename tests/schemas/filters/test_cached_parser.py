@@ -184,7 +184,7 @@ def test_an_invalid_filter_is_still_rejected() -> None:
 
 
 def test_the_cache_follows_the_current_analyser() -> None:
-    text = "text has '#go' and a = 1"
+    text = "text has '+++' and a = 1"
     try:
         set_analyser("whole")
         assert try_parse_cached(text) == parse_filter(text)

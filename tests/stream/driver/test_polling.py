@@ -46,7 +46,8 @@ def test_a_hanging_token_callback_delays_neither_another_check_nor_the_end_of_th
     with socket.create_server(("127.0.0.1", 0)) as silent:
         kafka = {"bootstrap_servers": f"127.0.0.1:{silent.getsockname()[1]}", "client": login}
         settings = msgspec.convert({"kafka": kafka, "job": {"emit": "forward"}}, Settings)
-        watch = BlockageWatch(SimpleNamespace(settings=settings, state=JobState("job", "0", Instruments("job"))))
+        state = JobState("job", "0", Instruments("job"))
+        watch = BlockageWatch(SimpleNamespace(settings=settings, state=state, log=print))
         try:
             with polling("blockages", watch.poll, 0.001), polling("work", lambda: polls.append(None), 0.001):
                 assert asking.wait(PATIENCE)

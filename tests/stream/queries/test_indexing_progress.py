@@ -36,10 +36,10 @@ class SlowIndexing:
         monkeypatch.setattr(pieces, "BYTES_AT_ONCE", 1)
         function = getattr(*STAGES[stage])
 
-        def gated(*arguments):
+        def gated(*arguments, **options):
             self.reached.release()
             assert self.may_go.acquire(timeout=60)
-            return function(*arguments)
+            return function(*arguments, **options)
 
         monkeypatch.setattr(*STAGES[stage], gated)
         self.events = pool.submit(self.progress.wait_for, END, TIMEOUT)
