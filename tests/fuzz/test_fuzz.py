@@ -92,6 +92,7 @@ def test_a_difference_stops_the_run_and_is_minimized(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(BlockMatcher, "match", _without_negative)
+    monkeypatch.setattr("tests.fuzz.shrink.SECONDS", 600.0)  # a busy machine must not cut the minimizing short
     assert run.main(["--minutes", "9", "--seed", str(SMALL)]) == 1
     printed = capsys.readouterr().out
     assert f"python -m tests.fuzz.run --seed {SMALL}" in printed
