@@ -20,7 +20,6 @@ from tocsin.stream.queries.errors import find_spark_error, query_error
 from tocsin.stream.queries.query_plans import QueryPlan
 from tocsin.stream.spark.gateway import NOTICE_SECONDS, suppress_if_spark_ended
 from tocsin.stream.spark.session import checkpoint_location
-from tocsin.stream.spark.shims import gateway_of
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -156,7 +155,6 @@ class RunningQueries:
         log: Path | str,
     ) -> None:
         self._spark = spark
-        self._gateway = gateway_of(spark)
         self._progress = progress
         self._outputs = outputs
         self._stop = stop

@@ -136,9 +136,10 @@ def warn_if_constant(subscription: Subscription) -> None:
 def shut_down_queries(self: RunningQueries) -> None:
     """Let the running micro-batches finish, then stop the queries and Spark."""
     from tocsin.stream.spark.gateway import suppress_if_jvm_exited
+    from tocsin.stream.spark.shims import gateway_of
 
     self.stop_queries()
-    with suppress_if_jvm_exited(self._gateway):
+    with suppress_if_jvm_exited(gateway_of(self._spark)):
         self._spark.stop()
 
 
