@@ -1,5 +1,6 @@
 """The job runs inside a session of the user's, leaves it as it was, and can be run from a scheduler."""
 
+import doctest
 import gc
 import logging
 import os
@@ -11,7 +12,7 @@ import time
 import tomllib
 import traceback
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import chdir, closing
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -58,7 +59,7 @@ def records(monkeypatch):
 
 class Listener(StreamingQueryListener):
     def __init__(self):
-        self.rows, self.ends = 0, []
+        self.rows, self.ends, self.runs = 0, [], []
 
     def onQueryStarted(self, event):  # noqa: N802
         pass
@@ -67,6 +68,7 @@ class Listener(StreamingQueryListener):
         self.rows += event.progress.numInputRows
 
     def onQueryTerminated(self, event):  # noqa: N802
+        self.runs.append(str(event.runId))
         self.ends.append(event.exception)
 
 
@@ -95,6 +97,13 @@ def worker_variable(spark, name):
     return spark.range(0, 1, 1, 1).mapInArrow(read, "value string").first().value
 
 
+def pools(spark, runs):
+    """Return the scheduler pools in which Spark has run the stages of these queries."""
+    tracker, store = spark.sparkContext.statusTracker(), spark.sparkContext._jsc.sc().statusStore()
+    jobs = [tracker.getJobInfo(job) for run in runs for job in tracker.getJobIdsForGroup(run)]
+    return {store.lastStageAttempt(max(job.stageIds)).schedulingPool() for job in jobs}
+
+
 def await_notifications(job, client, count):
     wait_for(lambda: job.wait(0) or client.poll() or len(client.found) >= count, PATIENCE)
     assert len(client.found) == count
@@ -113,6 +122,7 @@ def test_the_host_stays_as_it_was_and_hears_the_job(spark, own, records, tmp_pat
     before, others = host_state(host), resources()
 
     with ThreadPoolExecutor(1) as thread:
+        thread.submit(host.sparkContext.setLocalProperty, "spark.scheduler.pool", "alerts").result()
         job = thread.submit(tocsin.spark.start, host, own.config).result()
     with job:
         while not job.wait_until_ready(0.02):
@@ -137,6 +147,7 @@ def test_the_host_stays_as_it_was_and_hears_the_job(spark, own, records, tmp_pat
     assert list(tmp_path.rglob("*.crc")) == []
     wait_for(lambda: len(listener.ends) == 2, PATIENCE)
     assert (listener.rows, listener.ends) == (2, [None, None])
+    assert pools(host, listener.runs) == {"alerts"}
     steps = [record.getMessage() for record in records if record.levelno == logging.DEBUG]
     assert f"{own.job.events_group}: committed the transaction" in steps
     [error] = [record.getMessage() for record in records if record.levelno >= logging.ERROR]
@@ -150,9 +161,10 @@ def _variables(process):
         return {}
 
 
-def test_scheduled_runs_on_new_disks_give_the_output_of_one_run(spark, own, tmp_path):
+@pytest.mark.parametrize("commit", ["driver", pytest.param("tasks", marks=pytest.mark.exhaustive)])
+def test_scheduled_runs_on_new_disks_give_the_output_of_one_run(spark, own, tmp_path, commit):
     client, admin = own.client, clients.admin(own.job.settings)
-    own.config["job"] |= {"max_events_per_batch": 4, "alert_grace_seconds": 0}
+    own.config["job"] |= {"max_events_per_batch": 4, "alert_grace_seconds": 0, "commit": commit}
 
     def run():
         with tocsin.spark.start(spark, own.config, available_now=True) as job:
@@ -186,6 +198,20 @@ def test_scheduled_runs_on_new_disks_give_the_output_of_one_run(spark, own, tmp_
     client.publish([{"n": 1}])
     time.sleep(5)
     assert run() == [("quiet", "silent")]
+
+
+def test_the_example_of_the_docstring_ends_when_the_tasks_have_committed(spark, own, tmp_path, monkeypatch):
+    monkeypatch.setenv("TOCSIN_JOB__COMMIT", "tasks")
+    monkeypatch.setenv("TOCSIN_JOB__ALERT_GRACE_SECONDS", "0")
+    monkeypatch.setenv("TOCSIN_JOB__MAX_EVENTS_PER_BATCH", "4")
+    own.client.subscribe({"plain": {"filter": "n > 0"}, "third": {"filter": "n > 0", "alert": THIRD}})
+    own.client.publish([{"n": 1}] * 5)
+    [example] = doctest.DocTestFinder().find(tocsin.spark.start, globs={"spark": spark, "tocsin": tocsin})
+    with chdir(tmp_path):
+        assert doctest.DocTestRunner().run(example, clear_globs=False) == (0, 1)
+    assert example.globs["job"]._context.settings.job.commit == "tasks"
+    own.client.drain()
+    assert sorted(found["subscription"] for found in own.client.found) == ["plain"] * 5 + ["third"]
 
 
 def test_a_late_stop_raises_and_so_does_a_failure_without_its_secrets(spark, own, records, monkeypatch):
