@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
 
-from tests.support.tiers import TIERS, tier_of_test, tiers_of_file
+from tests.support.tiers import TIERS, has_core_mark, named_paths, tier_of_test
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -85,11 +85,10 @@ def _selected_tier(config: pytest.Config) -> str | None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Omit the files without a test of the tier. pytest does not call this for a file that the command line names."""
-    tier = _selected_tier(config)
-    if tier and collection_path.match("test_*.py") and tier not in tiers_of_file(collection_path):
-        return True
-    return None
+    """Omit the files that the core tier does not need. None leaves the decision to pytest, as for ``--ignore``."""
+    if _selected_tier(config) != "core" or not collection_path.match("test_*.py"):
+        return None
+    return None if has_core_mark(collection_path) or collection_path.resolve() in named_paths(config) else True
 
 
 @pytest.hookimpl(wrapper=True)
@@ -119,7 +118,7 @@ def _is_selected(item: pytest.Item) -> bool:
         return True
     if item.config.getoption("fast") and item.get_closest_marker("slow"):
         return False
-    return tier_of_test(item) in (TIERS if item.session.isinitpath(item.path) else [tier])
+    return tier_of_test(item) in (TIERS if item.path.resolve() in named_paths(item.config) else [tier])
 
 
 def _is_slow(item: pytest.Item) -> bool:
@@ -228,7 +227,7 @@ def no_java_in_fast_tests(java_calls: Path) -> Iterator[None]:
     if java_calls.exists():
         calls = java_calls.read_text()
         java_calls.unlink()
-        pytest.fail(f"this test starts Java; mark it slow:\n{calls[:300]}")
+        pytest.fail(f"this test starts Java; run it with 'make test', or mark it slow:\n{calls[:300]}")
 
 
 @pytest.fixture(autouse=True, scope="module")

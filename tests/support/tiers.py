@@ -1,9 +1,9 @@
 """The two tiers of CI: ``core`` has the tests with that mark, and ``long`` has all others but the exhaustive ones.
 
-Importing every test file is slow, so a run of one tier first looks for the marks in each file's text.
+Importing every test file is slow, so the core tier first looks for its mark in each file's text.
+The long tier imports every file, so no way of writing a mark can keep a test out of both.
 """
 
-import re
 from functools import cache
 from pathlib import Path
 
@@ -13,15 +13,9 @@ TIERS = ("core", "long")
 
 
 @cache
-def tiers_of_file(file: Path) -> set[str]:
-    """Return the tiers that a file can have tests in, without importing it."""
-    text = file.read_text(encoding="utf-8")
-    file_marks = re.findall(r"^pytestmark\b.*", text, re.MULTILINE)
-    if file_marks == ["pytestmark = pytest.mark.exhaustive"]:
-        return set()
-    if file_marks == ["pytestmark = pytest.mark.core"]:
-        return {"core"}
-    return {"core", "long"} if re.search(r"\bmark\.core\b", text) else {"long"}
+def has_core_mark(file: Path) -> bool:
+    """Return whether a file can have core tests, without importing it."""
+    return b"mark.core" in file.read_bytes()
 
 
 def tier_of_test(item: pytest.Item) -> str | None:
@@ -29,4 +23,10 @@ def tier_of_test(item: pytest.Item) -> str | None:
     if item.get_closest_marker("exhaustive"):
         return None
     # A mark that comes from another module does not count: the core tier does not collect this file.
-    return "core" if item.get_closest_marker("core") and "core" in tiers_of_file(item.path) else "long"
+    return "core" if item.get_closest_marker("core") and has_core_mark(item.path) else "long"
+
+
+@cache
+def named_paths(config: pytest.Config) -> set[Path]:
+    """Return the paths of the command line. pytest's own list omits a file whose folder is named too."""
+    return {(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args}
