@@ -25,7 +25,7 @@ from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions import stems
 from tocsin.schemas.functions.geo import Point, distance
 from tocsin.schemas.functions.record_types import TYPED
-from tocsin.schemas.functions.words import split, unaccent
+from tocsin.schemas.functions.words import is_bounded_by_words, split, unaccent
 from tocsin.schemas.records import Event
 
 WORDS = (
@@ -214,7 +214,8 @@ def test_the_kernel_finds_the_oracles_words_in_any_text(seed):
     rng = random.Random(seed)
     texts = ["".join(rng.choices(IN_CONTEXT, k=rng.choice((2, 3, 6, 12, 90)))) for _ in range(40)]
     texts += ["c+\u0131 \u0131l\u0131k", "İzmir'de cafe\u0301", "Café " * 20]
-    keywords = sorted({word for text in texts for word in split(text, signs=True) if len(word) < 5})
+    words = {word for text in texts for word in split(text, signs=True) if len(word) < 5}
+    keywords = sorted(filter(is_bounded_by_words, words))  # a suffix such as 'de is not a valid keyword
     filters = [f"unaccent(t) = {literal(unaccent(text))}" for text in texts if text.isprintable()]
     filters += [
         f"t has {literal(word)}{option}" for word in rng.sample(keywords, 40) for option in ("", " ignore accents")
