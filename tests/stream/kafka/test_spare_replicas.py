@@ -111,6 +111,8 @@ def test_on_a_cluster_topics_without_a_spare_are_named_once_and_a_dead_follower_
         assert descriptions.find_silent(names, 30) == set()
         with router.start():
             assert router.forward(["pair", "three"], SENT) == {}
+            # A commit returns before its markers are replicated. Until then, a dead follower blocks the transaction.
+            wait_for(lambda: router.read("pair") == router.read("three") == SENT, 60)
             cluster.brokers[2].kill()
             assert router.forward(["pair", "three"], SENT) == {"destination.unavailable": 1}
         assert descriptions.find_silent(names, 5) == {2}
