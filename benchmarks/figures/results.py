@@ -41,13 +41,6 @@ class Setting(msgspec.Struct, frozen=True):
     scale: float
 
 
-class PeerRun(msgspec.Struct):
-    """The job beside its peer, by workload. It has a setting of its own, so that it can be measured alone."""
-
-    setting: Setting
-    rows: dict[str, list[backlog.Row]] = {}
-
-
 class Figures(msgspec.Struct):
     """The parts of a run. A part that has not been measured yet is empty."""
 
@@ -56,7 +49,7 @@ class Figures(msgspec.Struct):
     library: dict[str, list[LibraryRow]] = {}
     churn: list[ChurnRow] = []
     jobs: dict[str, backlog.Row] = {}
-    beside_peer: PeerRun | None = None
+    beside_peer: dict[str, list[backlog.Row]] = {}
     under_updates: list[LatencyRow] = []
     loads: list[Outcome] = []
     alert_rounds: list[JobRound] = []

@@ -27,7 +27,7 @@ from benchmarks.churn.peers import PEERS
 from benchmarks.dataframes.run import measure_sizes
 from benchmarks.figures.chart import draw_chart
 from benchmarks.figures.pages import PAGES, fill_page
-from benchmarks.figures.results import FILE, Figures, PeerRun, describe_setting, read_figures
+from benchmarks.figures.results import FILE, Figures, describe_setting, read_figures
 from benchmarks.figures.tables import JOBS, LIMITED_WAIT, LOADED, ONE_SUBSCRIBER, THREADED, WORKLOADS, format_sections
 from benchmarks.harness.flights import flights
 from benchmarks.support import command
@@ -134,12 +134,11 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
 
 
 def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
-    run = figures.beside_peer = figures.beside_peer or PeerRun(figures.setting)
-    scale = run.setting.scale
+    scale = figures.setting.scale
     for name, events in PEER_BACKLOGS.items():
-        if name not in run.rows:
+        if name not in figures.beside_peer:
             sizes = backlog.Effort(round(100_000 * scale), round(events * scale), max(8 * scale, 1), ROUNDS)
-            run.rows[name] = list(backlog.measure_patterns(name, PEER_CONTENDERS, sizes, console))
+            figures.beside_peer[name] = list(backlog.measure_patterns(name, PEER_CONTENDERS, sizes, console))
             yield f"the job beside its peer, with {name} matches"
 
 

@@ -9,7 +9,7 @@ from benchmarks.alerts.costs import format_present_costs
 from benchmarks.alerts.run import format_rounds, format_states
 from benchmarks.backlog import run as backlog
 from benchmarks.churn.peers import PEERS
-from benchmarks.figures.results import Figures, PeerRun
+from benchmarks.figures.results import Figures
 from benchmarks.support.samples import (
     Samples,
     format_median,
@@ -78,7 +78,7 @@ CALLS = {"many": "Large blocks", "small_many": "32 at a time", "single": "One ev
 
 def format_sections(figures: Figures) -> dict[str, str]:
     """Return the Markdown of each generated section, by its name in the pages."""
-    if not figures.dataframes or figures.beside_peer is None:
+    if not figures.dataframes:
         raise TocsinError("the stored figures are incomplete; continue the run with --resume")
     setting = figures.setting
     return {
@@ -88,7 +88,7 @@ def format_sections(figures: Figures) -> dict[str, str]:
         "updates": _updates(figures),
         "one-subscriber": _one_subscriber(figures.library[ONE_SUBSCRIBER]),
         "job": backlog.format_table([figures.jobs[name] for name in JOBS]),
-        "job-peer": _beside_peer(figures.beside_peer),
+        "job-peer": "\n".join(map(backlog.format_comparison, figures.beside_peer.values())),
         "under-updates": _under_updates(figures.under_updates),
         "initial-load": _initial_load(figures),
         "alert-job": format_rounds(figures.alert_rounds),
@@ -96,7 +96,7 @@ def format_sections(figures: Figures) -> dict[str, str]:
         "alert-costs": format_present_costs(figures.alert_costs),
         "dataframes": _dataframes(figures),
         "headline-library": _headline_library(figures),
-        "headline-job": _headline_job(figures.beside_peer),
+        "headline-job": _headline_job(figures),
     }
 
 
@@ -155,11 +155,6 @@ def _updates(figures: Figures) -> str:
         for row in figures.churn
     ]
     return format_figures(["Rules", "One update and one match, ms", "Peer, ms"], lines)
-
-
-def _beside_peer(run: PeerRun) -> str:
-    setting = f"* {run.setting.hardware}\n* {run.setting.software}\n"
-    return "\n".join([*map(backlog.format_comparison, run.rows.values()), setting])
 
 
 def _under_updates(rows: Sequence[LatencyRow]) -> str:
@@ -221,7 +216,7 @@ def _headline_library(figures: Figures) -> str:
     return format_figures([*header, "µs per event, blocks", "µs, one event"], lines, labels=2)
 
 
-def _headline_job(run: PeerRun) -> str:
+def _headline_job(figures: Figures) -> str:
     """Compare the job in its default commit mode with Kafka Streams."""
     names = {"driver": "Tocsin", backlog.STREAMS: "Kafka Streams"}
     lines = [
@@ -231,7 +226,7 @@ def _headline_job(run: PeerRun) -> str:
             *map(format_median, (row.events_per_second, row.p50)),
             *map(format_rounded, (row.start_seconds, row.megabytes)),
         ]
-        for rows in run.rows.values()
+        for rows in figures.beside_peer.values()
         for contender, name in names.items()
         for row in rows
         if row.contender == contender
