@@ -22,9 +22,12 @@ def test_the_pages_have_every_table_of_the_stored_run():
     assert [name for name, text in sections.items() if text not in "".join(pages)] == []
 
 
-def test_an_incomplete_run_is_not_published():
+@pytest.mark.parametrize("part", [name for name in Figures.__struct_fields__ if name not in ("setting", "seconds")])
+def test_an_incomplete_run_is_not_published(part):
+    figures = read_figures(STORED)
+    getattr(figures, part).clear()
     with pytest.raises(TocsinError, match="--resume"):
-        format_sections(Figures(read_figures(STORED).setting))
+        format_sections(figures)
 
 
 def test_a_trial_cannot_replace_the_published_figures(monkeypatch, capsys):
