@@ -42,5 +42,7 @@ def test_a_hosts_level_applies_unless_the_job_has_its_own(caplog):
 def test_a_hosts_handler_receives_no_secret(caplog):
     secret = resolve_references("sasl.password", "in-a-traceback")
     get_logger("host.job").error("with %s", secret, exc_info=ValueError(secret))
-    assert secret not in repr(vars(caplog.records[0]))
-    assert caplog.text.endswith(f"with {MASK}\nValueError: {MASK}\n")
+    (record,) = caplog.records
+    assert secret not in repr(vars(record))
+    # The format of caplog.text varies: PySpark replaces its formatter after an SQL error in any earlier test.
+    assert logging.Formatter().format(record) == f"with {MASK}\nValueError: {MASK}"
