@@ -143,6 +143,8 @@ def test_a_sum_is_entered_and_its_alerts_show_the_total(page, api):
     expect(entry).to_contain_text("1 without a key or a usable number")
     page.locator("#notifications tr", has_text="total 0.35").click()
     expect(page.locator("#explanation")).to_contain_text("Alert firing, total 0.35")
+    entry.get_by_text("Delete").click()
+    expect(entry).to_have_count(0)
 
 
 def test_a_policy_is_entered_previewed_kept_and_removed_and_its_alerts_have_status_and_key(page, api, live):
