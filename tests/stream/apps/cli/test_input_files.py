@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import csv
+import fcntl
 import gzip
 import io
 import json
 import os
 import random
+import resource
 import tracemalloc
 import zlib
 from datetime import UTC, date, datetime, timedelta
@@ -332,6 +334,17 @@ def test_a_record_is_read_while_the_pipe_is_open(data, monkeypatch):
     with os.fdopen(output, "rb") as pipe, os.fdopen(intake, "wb", buffering=0) as writer:
         writer.write(data)
         assert json.loads(next(iter(RecordReader(pipe, Limits()))).value) == {"n": 1}
+
+
+def test_a_pipe_is_read_in_a_process_with_many_open_files(request):
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    request.addfinalizer(lambda: resource.setrlimit(resource.RLIMIT_NOFILE, limits))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 2048), limits[1]))
+    output, intake = os.pipe()
+    with os.fdopen(intake, "wb") as writer:
+        writer.write(b'{"n":1}\n')
+    with os.fdopen(output, "rb"), os.fdopen(fcntl.fcntl(output, fcntl.F_DUPFD, 1024), "rb") as pipe:
+        assert [json.loads(record.value) for record in RecordReader(pipe, Limits())] == [{"n": 1}]
 
 
 def test_check_reads_its_files_in_utf16(tmp_path, monkeypatch):

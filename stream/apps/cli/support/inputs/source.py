@@ -127,7 +127,7 @@ class Source:
         read = getattr(self.file, "read1", self.file.read)
         try:
             while True:
-                while self.is_pipe and not select.select([self.file], [], [], IDLE_SECONDS)[0]:
+                while self.is_pipe and not _wait_for_input(self.file):
                     yield b""
                 if not (chunk := read(CHUNK_BYTES)):
                     return
@@ -173,6 +173,13 @@ def _is_pipe(file: BinaryIO) -> bool:
         return not stat.S_ISREG(os.fstat(file.fileno()).st_mode)
     except io.UnsupportedOperation:  # a file in memory
         return False
+
+
+def _wait_for_input(pipe: BinaryIO) -> bool:
+    """Return whether data or the end of the pipe arrives within `IDLE_SECONDS`."""
+    poll = select.poll()  # select.select rejects descriptors above 1,023
+    poll.register(pipe, select.POLLIN)
+    return bool(poll.poll(1000 * IDLE_SECONDS))
 
 
 def _split_head(chunks: Iterator[bytes]) -> tuple[bytes, Iterator[bytes]]:
