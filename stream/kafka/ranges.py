@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, suppress
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
@@ -66,8 +66,14 @@ class PartitionReader:
         self.denied: set[str] = set()
         self._optional = optional
         self._last_error: KafkaError | None = None
-        self._consumer = Consumer(configuration)
-        self._consumer.assign([TopicPartition(*key, offset) for key, offset in start.items()])
+        self._configuration = configuration
+        self._consumer = self._open_consumer()
+
+    def replace_consumer_if(self, condition: Callable[[Consumer], bool]) -> None:
+        """Continue at `positions` with a new consumer if the condition holds for the present one."""
+        if condition(self._consumer):
+            old, self._consumer = self._consumer, self._open_consumer()
+            old.close()
 
     def add(self, start: Positions) -> None:
         """Also read these partitions. Those that the consumer cannot find yet are left out of `positions`."""
@@ -131,6 +137,11 @@ class PartitionReader:
     def close(self) -> None:
         """Close the consumer."""
         self._consumer.close()
+
+    def _open_consumer(self) -> Consumer:
+        consumer = Consumer(self._configuration)
+        consumer.assign([TopicPartition(*key, offset) for key, offset in self.positions.items()])
+        return consumer
 
     def _timeout(self, when: str, behind: Positions, end: Positions) -> TocsinError:
         (topic, partition), at = min(behind.items())

@@ -69,10 +69,12 @@ class GroupReader(Closeable):
         if configuration.get("group.protocol", "classic") == "classic":  # the other protocol rejects the property
             # The default prefers "range", which gives the first partition of every topic to the same member.
             configuration.setdefault("partition.assignment.strategy", "roundrobin,range")
-        self._consumer = Consumer(
-            configuration
-            | {"auto.offset.reset": "earliest", "enable.auto.commit": auto_commit, "enable.auto.offset.store": False}
-        )
+        self._configuration = configuration | {
+            "auto.offset.reset": "earliest",
+            "enable.auto.commit": auto_commit,
+            "enable.auto.offset.store": False,
+        }
+        self._consumer = Consumer(self._configuration)
         if chosen.guards_group:
             try:
                 self._check_filter()
@@ -96,6 +98,8 @@ class GroupReader(Closeable):
             self._check_filter()
         self._subscribe({topic for topic, _ in self._watch.poll()})
         with explained_errors(self._settings, self._topics):
+            if self._watch.is_stranded(self._consumer):
+                self._replace_consumer()
             message = self._consumer.poll(seconds)
             if message is None or not self._is_record(message):
                 return []
@@ -119,6 +123,13 @@ class GroupReader(Closeable):
         """Leave the group. With ``auto_commit``, first commit the position after the handled records."""
         self._watch.close()
         self._consumer.close()
+
+    def _replace_consumer(self) -> None:
+        """Join as a new member, which resumes at the committed offsets."""
+        old, self._consumer = self._consumer, Consumer(self._configuration)
+        topics, self._subscribed = self._subscribed, set()
+        old.close()
+        self._subscribe(topics)
 
     def _subscribe(self, existing: set[str]) -> None:
         """Add topics. Subscribed to a missing one, the consumer would notice its creation only after minutes."""

@@ -97,6 +97,7 @@ class TopicReader(Closeable):
         while self._reader.denied:
             warn_of_denied_topic(self._settings, self._reader.denied.pop())
         with explained_errors(self._settings, self._topics):
+            self._reader.replace_consumer_if(self._watch.is_stranded)
             return self._reader.poll(seconds, MAX_POLL_RECORDS)
 
     def read_to(self, end: Offsets | None = None) -> Iterator[list[Message]]:

@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Sequence
 
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import Consumer, KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, TopicMetadata
 
 from tocsin.schemas.errors import TocsinError
@@ -19,6 +19,10 @@ INTERVAL_SECONDS = 1.0
 
 OUTAGE_SECONDS = 5.0
 """How long requests must fail to count. A broker that has just restarted briefly knows no topics."""
+
+PROBE_SECONDS = 5.0
+FAILED_PROBES = 3
+"""A consumer is stranded if this many probes in a row find it without a connection while the brokers answer."""
 
 
 class TopicWatch:
@@ -38,10 +42,13 @@ class TopicWatch:
         self._topics = list(topics)
         self._has_existed = exists
         self._admin: AdminClient | None = None
+        self._admin_has_answered = False
         self._request: threading.Thread | None = None
         self._answer: list[TopicMetadata] | KafkaException = []
         self._asked_at = time.monotonic()
         self._failing_since: dict[bool, float] = {}  # by whether the failure is a missing topic
+        self._probed_at = time.monotonic()
+        self._failed_probes = 0
 
     def poll(self) -> list[PartitionKey]:
         """Return all partitions if a new answer has arrived, and otherwise none.
@@ -63,6 +70,22 @@ class TopicWatch:
         self.outage, self._failing_since = None, {}
         return [(found.topic or "", partition) for found in self._answer for partition in found.partitions]
 
+    def is_stranded(self, consumer: Consumer) -> bool:
+        """Return whether the consumer must be replaced, because it does not reconnect to brokers that answer.
+
+        While the last broker of a cluster shuts down, its metadata lists no brokers. librdkafka then drops it, and
+        sometimes never returns to the bootstrap addresses. It reports no error.
+        """
+        if self._failing_since:
+            self._failed_probes = 0
+        elif time.monotonic() >= self._probed_at + PROBE_SECONDS:
+            self._probed_at = time.monotonic()
+            self._failed_probes = 0 if _is_connected(consumer, self._topics[0]) else self._failed_probes + 1
+        if self._failed_probes < FAILED_PROBES:
+            return False
+        self._failed_probes = 0
+        return True
+
     def close(self) -> None:
         """Disconnect, as soon as a request in progress has ended."""
         self._admin = None
@@ -74,11 +97,15 @@ class TopicWatch:
                 admin = self._admin = AdminClient(clients.common(self._settings))
             admin.poll(0)  # or its errors and log lines would pile up
             found = [admin.list_topics(topic, OUTAGE_SECONDS).topics[topic] for topic in self._topics]
+            self._admin_has_answered = True
             failure = found[0].error
             self._has_existed |= failure is None
             self._answer = KafkaException(failure) if failure is not None and self._has_existed else found
         except KafkaException as error:
             self._answer = error
+            # It may be stranded, like a consumer. A new one is kept, because its login may only be slow.
+            if self._admin_has_answered and error.args[0].code() == KafkaError._TRANSPORT:
+                self._admin, self._admin_has_answered = None, False
 
     def _check(self, error: KafkaException) -> None:
         is_missing = error.args[0].code() == KafkaError.UNKNOWN_TOPIC_OR_PART
@@ -88,3 +115,11 @@ class TopicWatch:
             raise TocsinError(f"cannot read {self._topics[0]}: the topic was deleted; start reading again")
         if not is_missing and time.monotonic() >= since + OUTAGE_SECONDS:
             self.outage = self.outage or unreachable_error(self._settings, error)
+
+
+def _is_connected(consumer: Consumer, topic: str) -> bool:
+    try:
+        consumer.list_topics(topic, 0)
+    except KafkaException as error:  # with a connection, the request is sent and times out
+        return bool(error.args[0].code() != KafkaError._TRANSPORT)
+    return True

@@ -1,8 +1,10 @@
 """Open clients find brokers that have moved behind the same bootstrap address."""
 
-from contextlib import suppress
+import json
+from contextlib import closing, suppress
 
 import pytest
+from msgspec.structs import replace
 
 import tocsin
 from tests.conftest import BrokerAddress
@@ -11,6 +13,8 @@ from tests.support.stream.brokers import Broker
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import served
 from tests.support.waiting import wait_for
+from tocsin.stream.apps.client.connection import Connection
+from tocsin.stream.apps.client.reading.group_reader import GroupReader
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka import clients
@@ -49,3 +53,34 @@ def test_the_client_a_reader_and_the_server_follow_a_broker_to_its_new_port(tmp_
                     assert (client.subscriptions(), client.dead_letters()) == ([], [])
                     assert api("POST", "/api/events", {"a": 2}).status == 200
                     assert api("GET", "/api/subscriptions").status == 200
+
+
+@pytest.mark.exhaustive  # starts a broker twice
+@pytest.mark.parametrize("group", [None, "readers"])
+def test_a_reader_resumes_although_librdkafka_does_not_bootstrap_again(tmp_path, group):
+    def publish(broker, number):
+        bootstrap.target = int(broker.bootstrap_servers.rpartition(":")[2])
+        with tocsin.Client(settings=settings) as client:
+            client.publish({"n": number}, key="one partition")
+
+    def has_read(number):
+        numbers.extend(json.loads(record.value())["n"] for record in reader.read(0.1))
+        return number in numbers
+
+    numbers = []
+    with Proxy() as bootstrap, Broker(tmp_path) as old:
+        settings = settings_of_its_own(BrokerAddress(f"{HOST}:{bootstrap.port}"))
+        # With the default strategy, a rare race has the same effect.
+        settings = replace(settings, kafka=replace(settings.kafka, client={"metadata.recovery.strategy": "none"}))
+        topic = settings.topics.events
+        publish(old, 1)
+        with closing(Connection(settings)) as connection:
+            reader = GroupReader(connection, group, [topic]) if group else TopicReader(settings, topic, True)
+        with reader:
+            wait_for(lambda: has_read(1), PATIENCE)
+            old.stop()
+            with Broker(tmp_path) as new:
+                publish(new, 2)
+                wait_for(lambda: has_read(2), 2 * PATIENCE, "the reader did not reconnect")
+                reader.close()
+    assert numbers == ([1, 1, 2] if group else [1, 2]), "only a group repeats what it has not committed"
