@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import threading
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -94,7 +95,7 @@ class GroupReader(Closeable):
             The consumer reported an error that cannot be retried, or the first topic was deleted.
         """
         self._store_returned()
-        if time.monotonic() >= self._check_due and self._watch.outage is None:
+        if time.monotonic() >= self._check_due and self._watch.is_healthy:
             self._check_filter()
         self._subscribe({topic for topic, _ in self._watch.poll()})
         with explained_errors(self._settings, self._topics):
@@ -128,7 +129,7 @@ class GroupReader(Closeable):
         """Join as a new member, which resumes at the committed offsets."""
         old, self._consumer = self._consumer, Consumer(self._configuration)
         topics, self._subscribed = self._subscribed, set()
-        old.close()
+        threading.Thread(target=old.close, daemon=True).start()  # its last commit waits for the session timeout
         self._subscribe(topics)
 
     def _subscribe(self, existing: set[str]) -> None:

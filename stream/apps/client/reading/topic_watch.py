@@ -21,8 +21,11 @@ OUTAGE_SECONDS = 5.0
 """How long requests must fail to count. A broker that has just restarted briefly knows no topics."""
 
 PROBE_SECONDS = 5.0
-FAILED_PROBES = 3
-"""A consumer is stranded if this many probes in a row find it without a connection while the brokers answer."""
+FAILED_PROBES = 7
+"""A consumer is stranded if this many probes in a row find it without a connection while the brokers answer.
+
+Together they outlast the 30 s that librdkafka allows for a login.
+"""
 
 
 class TopicWatch:
@@ -69,6 +72,11 @@ class TopicWatch:
             return []
         self.outage, self._failing_since = None, {}
         return [(found.topic or "", partition) for found in self._answer for partition in found.partitions]
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether there is no outage, and the latest probe found the consumer connected."""
+        return self.outage is None and not self._failed_probes
 
     def is_stranded(self, consumer: Consumer) -> bool:
         """Return whether the consumer must be replaced, because it does not reconnect to brokers that answer.
