@@ -9,6 +9,7 @@ from confluent_kafka import Message as Record
 from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.consumer_probe import ConsumerProbe
 from tocsin.stream.kafka.encoding.alert_log import SNAPSHOT_PREFIX, Message, MessageAssembler
 from tocsin.stream.kafka.ranges import TIMEOUT_SECONDS, PartitionReader
 
@@ -32,6 +33,7 @@ class LogReader:
         self._reader = PartitionReader(
             clients.reader(settings) | {"auto.offset.reset": "error"}, {self._partition: start}
         )
+        self._probe = ConsumerProbe(alert_topic_of(settings))
         self._assembler = MessageAssembler()
 
     @property
@@ -41,6 +43,7 @@ class LogReader:
 
     def poll(self, seconds: float) -> Iterator[Message]:
         """Yield the messages that some more records complete."""
+        self._reader.replace_consumer_if(self._probe.is_stranded)
         return self._assemble(self._reader.poll(seconds, RECORDS_AT_ONCE))
 
     def read_to(self, end: int) -> Iterator[Message]:

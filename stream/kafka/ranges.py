@@ -66,14 +66,16 @@ class PartitionReader:
         self.denied: set[str] = set()
         self._optional = optional
         self._last_error: KafkaError | None = None
+        self._last_records: dict[PartitionKey, Message] = {}
         self._configuration = configuration
         self._consumer = self._open_consumer()
 
     def replace_consumer_if(self, condition: Callable[[Consumer], bool]) -> None:
         """Continue at `positions` with a new consumer if the condition holds for the present one."""
         if condition(self._consumer):
-            old, self._consumer = self._consumer, self._open_consumer()
-            old.close()
+            with suppress(KafkaException):  # an outage can include the provider of tokens; the caller asks again
+                old, self._consumer = self._consumer, self._open_consumer()
+                old.close()
 
     def add(self, start: Positions) -> None:
         """Also read these partitions. Those that the consumer cannot find yet are left out of `positions`."""
@@ -97,6 +99,7 @@ class PartitionReader:
             key, error = (message.topic() or "", message.partition() or 0), message.error()
             if error is None:
                 records.append(message)
+                self._last_records[key] = message
                 self.positions[key] = (message.offset() or 0) + 1
             elif error.code() == KafkaError._PARTITION_EOF:
                 # This offset is past the transaction markers, which are never delivered.
@@ -140,8 +143,14 @@ class PartitionReader:
 
     def _open_consumer(self) -> Consumer:
         consumer = Consumer(self._configuration)
-        consumer.assign([TopicPartition(*key, offset) for key, offset in self.positions.items()])
+        consumer.assign([self._resume_point(key) for key in self.positions])
         return consumer
+
+    def _resume_point(self, key: PartitionKey) -> TopicPartition:
+        """Prefer the offset after the last record, because Kafka detects a truncated log by that record's epoch."""
+        if (record := self._last_records.get(key)) is None or (epoch := record.leader_epoch()) is None:
+            return TopicPartition(*key, self.positions[key])
+        return TopicPartition(*key, (record.offset() or 0) + 1, "", epoch)
 
     def _timeout(self, when: str, behind: Positions, end: Positions) -> TocsinError:
         (topic, partition), at = min(behind.items())

@@ -13,19 +13,13 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey
+from tocsin.stream.kafka.consumer_probe import ConsumerProbe
 from tocsin.stream.kafka.errors import unreachable_error
 
 INTERVAL_SECONDS = 1.0
 
 OUTAGE_SECONDS = 5.0
 """How long requests must fail to count. A broker that has just restarted briefly knows no topics."""
-
-PROBE_SECONDS = 5.0
-FAILED_PROBES = 7
-"""A consumer is stranded if this many probes in a row find it without a connection while the brokers answer.
-
-Together they outlast the 30 s that librdkafka allows for a login.
-"""
 
 
 class TopicWatch:
@@ -50,8 +44,7 @@ class TopicWatch:
         self._answer: list[TopicMetadata] | KafkaException = []
         self._asked_at = time.monotonic()
         self._failing_since: dict[bool, float] = {}  # by whether the failure is a missing topic
-        self._probed_at = time.monotonic()
-        self._failed_probes = 0
+        self._probe = ConsumerProbe(topics[0])
 
     def poll(self) -> list[PartitionKey]:
         """Return all partitions if a new answer has arrived, and otherwise none.
@@ -75,24 +68,15 @@ class TopicWatch:
 
     @property
     def is_healthy(self) -> bool:
-        """Whether there is no outage, and the latest probe found the consumer connected."""
-        return self.outage is None and not self._failed_probes
+        """Whether there is no outage, and the consumer is not suspected of being stranded."""
+        return self.outage is None and not self._probe.failures
 
     def is_stranded(self, consumer: Consumer) -> bool:
-        """Return whether the consumer must be replaced, because it does not reconnect to brokers that answer.
-
-        While the last broker of a cluster shuts down, its metadata lists no brokers. librdkafka then drops it, and
-        sometimes never returns to the bootstrap addresses. It reports no error.
-        """
+        """Return whether the consumer must be replaced, because it does not reconnect to brokers that answer."""
         if self._failing_since:
-            self._failed_probes = 0
-        elif time.monotonic() >= self._probed_at + PROBE_SECONDS:
-            self._probed_at = time.monotonic()
-            self._failed_probes = 0 if _is_connected(consumer, self._topics[0]) else self._failed_probes + 1
-        if self._failed_probes < FAILED_PROBES:
+            self._probe.failures = 0
             return False
-        self._failed_probes = 0
-        return True
+        return self._probe.is_stranded(consumer)
 
     def close(self) -> None:
         """Disconnect, as soon as a request in progress has ended."""
@@ -123,11 +107,3 @@ class TopicWatch:
             raise TocsinError(f"cannot read {self._topics[0]}: the topic was deleted; start reading again")
         if not is_missing and time.monotonic() >= since + OUTAGE_SECONDS:
             self.outage = self.outage or unreachable_error(self._settings, error)
-
-
-def _is_connected(consumer: Consumer, topic: str) -> bool:
-    try:
-        consumer.list_topics(topic, 0)
-    except KafkaException as error:  # with a connection, the request is sent and times out
-        return bool(error.args[0].code() != KafkaError._TRANSPORT)
-    return True

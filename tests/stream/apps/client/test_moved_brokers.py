@@ -4,6 +4,7 @@ import json
 from contextlib import closing, suppress
 
 import pytest
+from confluent_kafka import Producer
 from msgspec.structs import replace
 
 import tocsin
@@ -13,13 +14,21 @@ from tests.support.stream.brokers import Broker
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import served
 from tests.support.waiting import wait_for
+from tocsin.stream.alerts.log_reader import LogReader
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.group_reader import GroupReader
 from tocsin.stream.apps.client.reading.reader import TopicReader
+from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka import clients
 
 PATIENCE = 90
+
+
+def settings_that_bootstrap_once(bootstrap):
+    """With the default strategy, a rare race has the same effect."""
+    settings = settings_of_its_own(BrokerAddress(f"{HOST}:{bootstrap.port}"))
+    return replace(settings, kafka=replace(settings.kafka, client={"metadata.recovery.strategy": "none"}))
 
 
 def test_only_transactional_producers_keep_to_the_brokers_that_they_know():
@@ -69,9 +78,7 @@ def test_a_reader_resumes_although_librdkafka_does_not_bootstrap_again(tmp_path,
 
     numbers = []
     with Proxy() as bootstrap, Broker(tmp_path) as old:
-        settings = settings_of_its_own(BrokerAddress(f"{HOST}:{bootstrap.port}"))
-        # With the default strategy, a rare race has the same effect.
-        settings = replace(settings, kafka=replace(settings.kafka, client={"metadata.recovery.strategy": "none"}))
+        settings = settings_that_bootstrap_once(bootstrap)
         topic = settings.topics.events
         publish(old, 1)
         with closing(Connection(settings)) as connection:
@@ -84,3 +91,28 @@ def test_a_reader_resumes_although_librdkafka_does_not_bootstrap_again(tmp_path,
                 wait_for(lambda: has_read(2), 2 * PATIENCE, "the reader did not reconnect")
                 reader.close()
     assert numbers == ([1, 1, 2] if group else [1, 2]), "only a group repeats what it has not committed"
+
+
+@pytest.mark.exhaustive  # starts a broker twice
+def test_the_alert_log_is_followed_although_librdkafka_does_not_bootstrap_again(tmp_path):
+    def append(broker, key):
+        bootstrap.target = int(broker.bootstrap_servers.rpartition(":")[2])
+        producer = Producer({"bootstrap.servers": broker.bootstrap_servers})
+        producer.produce(alert_topic_of(settings), b"\3", key, partition=0)  # the first and last part of a message
+        assert producer.flush(PATIENCE) == 0
+
+    def has_read(key):
+        keys.extend(message.key for message in reader.poll(0.1))
+        return key in keys
+
+    keys = []
+    with Proxy() as bootstrap, Broker(tmp_path) as old:
+        settings = settings_that_bootstrap_once(bootstrap)
+        append(old, b"1")
+        with closing(LogReader(settings, 0)) as reader:
+            wait_for(lambda: has_read(b"1"), PATIENCE)
+            old.stop()
+            with Broker(tmp_path) as new:
+                append(new, b"2")
+                wait_for(lambda: has_read(b"2"), PATIENCE, "the reader did not reconnect")
+    assert keys == [b"1", b"2"]
