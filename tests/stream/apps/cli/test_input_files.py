@@ -336,6 +336,11 @@ def test_a_record_is_read_while_the_pipe_is_open(data, monkeypatch):
         assert json.loads(next(iter(RecordReader(pipe, Limits()))).value) == {"n": 1}
 
 
+def test_a_pipe_is_read_on_a_python_without_poll(monkeypatch):
+    monkeypatch.delattr("select.poll")
+    test_a_record_is_read_while_the_pipe_is_open(b"n,m\n1,\n", monkeypatch)
+
+
 def test_a_pipe_is_read_in_a_process_with_many_open_files(request):
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     request.addfinalizer(lambda: resource.setrlimit(resource.RLIMIT_NOFILE, limits))

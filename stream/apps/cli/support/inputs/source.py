@@ -177,6 +177,8 @@ def _is_pipe(file: BinaryIO) -> bool:
 
 def _wait_for_input(pipe: BinaryIO) -> bool:
     """Return whether data or the end of the pipe arrives within `IDLE_SECONDS`."""
+    if not hasattr(select, "poll"):
+        return bool(select.select([pipe], [], [], IDLE_SECONDS)[0])
     poll = select.poll()  # select.select rejects descriptors above 1,023
     poll.register(pipe, select.POLLIN)
     return bool(poll.poll(1000 * IDLE_SECONDS))
