@@ -21,6 +21,7 @@ from tests.support.tiers import TIERS, has_core_mark, named_paths, tier_of_test
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
+pytest_plugins = ["tests.support.isolation"]
 pytest.register_assert_rewrite("tests.support.stream.client_contract")
 
 # A busy machine or kernel compilation must not fail a test.
@@ -235,24 +236,6 @@ def earlier_objects_frozen() -> None:
     """Exclude the objects that earlier files left behind, mostly Numba's, from garbage collection."""
     gc.collect()
     gc.freeze()
-
-
-@pytest.fixture(autouse=True)
-def process_as_before() -> Iterator[None]:
-    """Fail a test that changes the priority, working directory, garbage collector or signal handlers of its process."""
-    before = _process()
-    yield
-    assert _process() == before, "the test changed the state of the process that runs the following tests"
-
-
-def _process() -> dict[str, Any]:
-    return {
-        # A lowered priority cannot be raised again, and Spark and the brokers would inherit it.
-        "priority": os.getpriority(os.PRIO_PROCESS, 0),
-        "folder": Path.cwd(),
-        "collects garbage": gc.isenabled(),
-        "signals": [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGPIPE)],
-    }
 
 
 @dataclass(frozen=True)

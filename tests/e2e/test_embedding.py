@@ -47,11 +47,10 @@ def own(broker, tmp_path):
 
 
 @pytest.fixture
-def records(monkeypatch):
+def records():
     """What the host's handlers receive."""
     found, handler = [], logging.Handler()
     handler.emit = found.append
-    monkeypatch.setattr(logging.getLogger("tocsin"), "propagate", True)
     logging.getLogger().addHandler(handler)
     yield found
     logging.getLogger().removeHandler(handler)

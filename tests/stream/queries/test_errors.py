@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from pathlib import Path
 
 import pytest
@@ -13,7 +12,6 @@ from tocsin.stream.queries.errors import login_failure, query_error
 def test_full_disk_gives_one_line_with_a_remedy_and_logs_the_details(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    logging.getLogger("tocsin").propagate = True
     error = OSError("java.io.IOException: No space left on device\n\tat java.base/java.io.FileOutputStream")
     message = str(query_error("events", error, Path("spark.log")))
     assert message == (

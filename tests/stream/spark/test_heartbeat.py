@@ -83,7 +83,6 @@ def test_failed_heartbeat_is_logged_and_retried(
         raise RuntimeError("Spark is away\nfor a while")
 
     monkeypatch.setattr("tocsin.stream.spark.heartbeat.beat", fail)
-    monkeypatch.setattr("tocsin.stream.spark.heartbeat.LOG.propagate", True)
     with Heartbeat(None, 0.01, lambda: 1.0):  # type: ignore[arg-type]
         assert twice.acquire(timeout=30)
         assert twice.acquire(timeout=30)
@@ -100,7 +99,6 @@ def test_failure_without_a_message_is_logged_by_its_type(
         raise ConnectionError
 
     monkeypatch.setattr("tocsin.stream.spark.heartbeat.beat", fail)
-    monkeypatch.setattr("tocsin.stream.spark.heartbeat.LOG.propagate", True)
     with Heartbeat(None, 0.01, lambda: 1.0):  # type: ignore[arg-type]
         assert twice.acquire(timeout=30)
         assert twice.acquire(timeout=30), "the thread has gone on"

@@ -44,5 +44,4 @@ def test_a_hosts_handler_receives_no_secret(caplog):
     get_logger("host.job").error("with %s", secret, exc_info=ValueError(secret))
     (record,) = caplog.records
     assert secret not in repr(vars(record))
-    # The format of caplog.text varies: PySpark replaces its formatter after an SQL error in any earlier test.
     assert logging.Formatter().format(record) == f"with {MASK}\nValueError: {MASK}"

@@ -3,29 +3,15 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
 from pathlib import Path
-
-import pytest
 
 from tocsin.stream.base.config.log_files import log_to_file, output_file
 from tocsin.stream.base.config.settings import load_settings
 
 
-@pytest.fixture
-def logger() -> Iterator[logging.Logger]:
-    """Tocsin's logger, reset to its state in a new process."""
-    logger = logging.getLogger("tocsin")
-    handlers, propagate, logger.handlers = logger.handlers, logger.propagate, []
-    yield logger
-    for handler in logger.handlers:
-        logging.getLogger().removeHandler(handler)
-        handler.close()
-    logger.handlers, logger.propagate = handlers, propagate
-
-
-def test_logging_reopens_the_file_after_rotation(tmp_path: Path, logger: logging.Logger) -> None:
+def test_logging_reopens_the_file_after_rotation(tmp_path: Path) -> None:
     log = log_to_file(load_settings(None, [f"job.log_file={tmp_path / 'spark.log'}"], {}))
+    logger = logging.getLogger("tocsin")
     logger.warning("before")
     log.rename(tmp_path / "spark.log.1")
     logger.warning("after")
@@ -33,7 +19,7 @@ def test_logging_reopens_the_file_after_rotation(tmp_path: Path, logger: logging
     assert log.read_text().endswith("after\n")
 
 
-def test_library_logs_go_to_the_file(tmp_path: Path, logger: logging.Logger) -> None:
+def test_library_logs_go_to_the_file(tmp_path: Path) -> None:
     log = log_to_file(load_settings(None, [f"job.log_file={tmp_path / 'spark.log'}"], {}))
     logging.getLogger("a.library").warning("lost")
     assert log.read_text().endswith(" WARNING a.library: lost\n")
