@@ -24,6 +24,7 @@ from tocsin.stream.base.common import deadline
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
+from tocsin.stream.kafka.cleanup_calls import call_without_context
 from tocsin.stream.kafka.client_config import (
     LOG,
     REQUEST_SECONDS,
@@ -274,7 +275,7 @@ def list_offsets(
     except KafkaException as error:
         if error.args[0].code() in TRANSIENT_ERRORS:
             for topic in {place.topic for place in request}:  # or the retry uses the cached leader and epoch
-                admin.list_topics(topic, request_seconds())
+                call_without_context(admin.list_topics, topic, request_seconds())
         raise
 
 

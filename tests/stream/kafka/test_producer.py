@@ -1,6 +1,7 @@
 """A fenced producer says so, whichever call learns of it and whatever callbacks follow. A full queue waits."""
 
 import time
+import weakref
 from contextlib import suppress
 
 import pytest
@@ -64,3 +65,19 @@ def test_a_full_queue_delays_records_until_the_wait_gives_up():
     with pytest.raises(TimeoutError):  # a record keeps its place in the queue until its report is served
         enqueue(producer, give_up, "topic", b"d")
     assert (producer.flush(PATIENCE), delivered) == (0, [b"a", b"b", b"c"])
+
+
+@pytest.mark.parametrize("method", ["begin_transaction", "abort_transaction"])
+def test_a_call_that_fails_in_an_exception_handler_does_not_leak_the_producer(method):
+    def fail_twice():
+        producer = Producer({"log_level": 0})
+        try:
+            raise KeyError
+        except KeyError:
+            try:
+                getattr(producer, method)()
+            except KafkaException as error:
+                return weakref.ref(producer), error.args[0].code()
+
+    reference, code = fail_twice()
+    assert (reference(), code) == (None, KafkaError._NOT_CONFIGURED)

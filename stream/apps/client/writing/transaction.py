@@ -71,7 +71,7 @@ class Transactions:
         connection.ensure_topic(self._topic)
         configuration = clients.transactional_producer(settings, self._name)
         self._producer = Producer(configuration | {"delivery.report.only.error": False})
-        self._failure: KafkaError | None = None
+        self._failures: list[KafkaError] = []  # only the first of a transaction
         try:
             if patience:
                 self._await_quiet(connection, patience)
@@ -90,7 +90,7 @@ class Transactions:
         TocsinError
             The transaction failed. The message tells whether it can have been committed.
         """
-        self._failure = None
+        self._failures.clear()
         try:
             self._producer.begin_transaction()
             yield
@@ -108,18 +108,20 @@ class Transactions:
     def send(self, writes: Iterable[Write]) -> set[tuple[int, int]]:
         """Send records in the open transaction. Return their partitions and offsets once they are acknowledged."""
         positions: set[tuple[int, int]] = set()
+        failures = self._failures  # through self, a report that is never served would keep the producer alive
 
         def delivered(error: KafkaError | None, record: Message) -> None:
             if error is None:
                 positions.add((record.partition() or 0, record.offset() or 0))
-            self._failure = self._failure or error
+            elif not failures:
+                failures.append(error)
 
         for write in writes:
             enqueue(self._producer, self._producer.poll, self._topic, **write._asdict(), on_delivery=delivered)
         while self._producer.flush(0.25):  # every record fails within the transaction's timeout
             pass
-        if self._failure is not None:
-            raise KafkaException(self._failure)
+        if failures:
+            raise KafkaException(failures[0])
         return positions
 
     def _await_quiet(self, connection: Connection, seconds: float) -> None:
@@ -143,8 +145,8 @@ class Transactions:
             self._producer.abort_transaction(ABORT_SECONDS)
 
     def _error(self, error: KafkaError, in_doubt: bool = False) -> TocsinError:
-        is_fenced = any(one is not None and one.code() in FENCING_ERRORS for one in (error, self._failure))
-        error = self._failure or error
+        is_fenced = any(one.code() in FENCING_ERRORS for one in (error, *self._failures))
+        error = self._failures[0] if self._failures else error
         resource = self._topic if error.code() == KafkaError.TOPIC_AUTHORIZATION_FAILED else self._name
         cause = as_acl_error(self._settings, error, "Write", resource) or f"{error.str()}; try again"
         if is_fenced:

@@ -1,5 +1,7 @@
 """Pausing and resuming change one field, and never undo another change."""
 
+import gc
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -9,7 +11,7 @@ from msgspec.structs import replace
 
 import tocsin
 from tocsin.index.segments import segment
-from tocsin.stream.apps.client.writing.transaction import Transactions
+from tocsin.stream.apps.client.writing.transaction import Fenced, Transactions, Write
 
 
 @pytest.fixture(autouse=True)
@@ -112,3 +114,20 @@ def test_a_pause_is_repeated_if_another_client_aborts_it(job, client, monkeypatc
     job.await_commit_markers()
     job.catch_up()
     assert client.get("s").paused
+
+
+@pytest.mark.parametrize("later_records", [0, 3])
+def test_a_fenced_producer_is_released(client, later_records):
+    def lose_the_id():
+        transactions, write = Transactions(client.connection, "edit"), Write(b"s", None, [])
+        references.append(weakref.ref(transactions._producer))
+        with transactions.transaction():
+            transactions.send([write])
+            Transactions(client.connection, "edit")
+            transactions.send([write] * later_records)
+
+    references = []
+    with pytest.raises(Fenced):
+        lose_the_id()
+    gc.collect()
+    assert references[0]() is None
