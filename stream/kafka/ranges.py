@@ -71,7 +71,7 @@ class PartitionReader:
         self._consumer = self._open_consumer()
 
     def replace_consumer_if(self, condition: Callable[[Consumer], bool]) -> None:
-        """Continue at `positions` with a new consumer if the condition holds for the present one."""
+        """Continue after the last records with a new consumer if the condition holds for the present one."""
         if condition(self._consumer):
             with suppress(KafkaException):  # an outage can include the provider of tokens; the caller asks again
                 old, self._consumer = self._consumer, self._open_consumer()

@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,8 +17,13 @@ from tests.e2e.harness import PATIENCE, JobUnderTest, Topics, set_topic_config, 
 from tests.e2e.identity_provider import CLIENT, SCOPE, SECRET, IdentityProvider, identity_provider, oauth_broker
 from tests.support.stream.brokers import Broker
 from tests.support.stream.console import TOCSIN
+from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.kafka import Sender
+from tocsin.stream.apps.client.connection import Connection
+from tocsin.stream.apps.client.reading.group_reader import GroupReader
+from tocsin.stream.apps.client.reading.reader import TopicReader
+from tocsin.stream.apps.client.reading.topic_watch import TopicWatch
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topics import ensure_topics
@@ -139,3 +145,24 @@ def test_a_job_logs_in_with_a_token_callback_and_abandons_its_batch_if_stopped_w
         client.await_committed(job.events_group, job.topics.events)
         assert len(client.found) == 2
         assert job.stop() == 0
+
+
+@pytest.mark.exhaustive  # the failed login takes 10 s
+@pytest.mark.parametrize("group", [None, "readers"])
+def test_a_reader_keeps_its_consumer_if_a_new_one_gets_no_token(kafka, callback, tmp_path, monkeypatch, group):
+    topic = Topics().events
+    settings = _settings(kafka[1], callback | {"topics.events": topic})
+
+    def send_and_read(value):
+        sender.send_alone(b"one partition", value)
+        wait_for(lambda: [record.value() for record in reader.read(0.1)] == [value], PATIENCE)
+
+    with closing(Connection(settings)) as connection, Sender(settings, topic, connection) as sender:
+        reader = GroupReader(connection, group, [topic]) if group else TopicReader(settings, topic, True)
+        with reader:
+            send_and_read(b"before")
+            (tmp_path / "token").unlink()
+            with monkeypatch.context() as patch:
+                patch.setattr(TopicWatch, "is_stranded", lambda *_: True)
+                assert reader.read(0.1) == []
+            send_and_read(b"after")

@@ -3,8 +3,11 @@
 import uuid
 from contextlib import closing
 
-from confluent_kafka import Producer
+import pytest
+from confluent_kafka import KafkaException, Producer
 
+from tests.e2e.harness import quiet
+from tests.support.stream.brokers import Broker
 from tests.support.stream.own_topics import settings_of_its_own
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import PartitionReader
@@ -12,7 +15,7 @@ from tocsin.stream.kafka.ranges import PartitionReader
 
 def test_a_new_consumer_resumes_after_markers_and_aborted_records(broker):
     topic = uuid.uuid4().hex
-    producer = Producer({"bootstrap.servers": broker.bootstrap_servers, "transactional.id": topic})
+    producer = Producer(quiet(broker.bootstrap_servers) | {"transactional.id": topic})
     producer.init_transactions()
 
     def write(value, finish):
@@ -32,3 +35,30 @@ def test_a_new_consumer_resumes_after_markers_and_aborted_records(broker):
         write(b"second", producer.commit_transaction)
         reader.replace_consumer_if(lambda _: True)
         assert read_to(6) == [b"second"]
+
+
+@pytest.mark.exhaustive  # starts a broker twice
+def test_a_new_consumer_detects_a_log_that_was_truncated_and_has_grown_again(tmp_path):
+    def write(*values):
+        producer = Producer(quiet(broker.bootstrap_servers))
+        for value in values:
+            producer.produce("t", value, partition=0)
+        assert producer.flush(60) == 0
+
+    log = tmp_path / "kafka" / "t-0" / f"{0:020}.log"
+    with Broker(tmp_path) as broker:
+        write(b"kept")
+        kept = log.read_bytes()
+        write(b"lost")
+        configuration = clients.reader(settings_of_its_own(broker)) | {"auto.offset.reset": "error"}
+        with closing(PartitionReader(configuration, {("t", 0): 0})) as reader:
+            assert sum(map(len, reader.read_to({("t", 0): 2}, 60, 10))) == 2
+            broker.stop()
+            log.write_bytes(kept)
+            for file in [*log.parent.glob("*index"), *log.parent.glob("*.snapshot")]:
+                file.unlink()
+            broker.start()
+            write(b"would be skipped", b"next")
+            reader.replace_consumer_if(lambda _: True)
+            with pytest.raises(KafkaException, match="truncation"):
+                list(reader.read_to({("t", 0): 3}, 60, 10))

@@ -127,7 +127,10 @@ class GroupReader(Closeable):
 
     def _replace_consumer(self) -> None:
         """Join as a new member, which resumes at the committed offsets."""
-        old, self._consumer = self._consumer, Consumer(self._configuration)
+        try:
+            old, self._consumer = self._consumer, Consumer(self._configuration)
+        except KafkaException:  # an outage can include the provider of tokens; the watch asks again
+            return
         topics, self._subscribed = self._subscribed, set()
         threading.Thread(target=old.close, daemon=True).start()  # its last commit waits for the session timeout
         self._subscribe(topics)
