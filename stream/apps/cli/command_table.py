@@ -111,7 +111,7 @@ _add(
     subscribe,
     CLIENT_PANEL,
     "tocsin subscribe late-jfk \"origin = 'JFK' and dep_delay > 60 and not carrier in ('UA', 'AA')\" --label desk=ops",
-    "tocsin subscribe late-jfk @filter.txt --priority 2 --not-after 2026-12-31T23:59:59Z --wait",
+    "tocsin subscribe late-jfk @filter.txt --priority 2 --not-after 2035-12-31T23:59:59Z --wait",
     'tocsin subscribe hot "load > 90" --per host --on-change --until "load <= 90" --for 5m --resolved',
     'tocsin subscribe cheaper "price exists" --per item --changed price --by -10%',
 )
