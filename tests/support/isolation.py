@@ -6,7 +6,9 @@ Files go to whichever process is free, so a test has other predecessors in every
 import gc
 import logging
 import os
+import re
 import signal
+import sys
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
 
@@ -21,6 +23,14 @@ def earlier_secrets_forgotten():
     secrets._seen.clear()
 
 
+@pytest.fixture(autouse=True, scope="module")
+def earlier_indexes_closed():
+    """A worker keeps every index open that it has matched, and the tests would run out of file descriptors."""
+    if matcher := sys.modules.get("tocsin.stream.workers.matcher"):  # importing it would load Numba
+        matcher.index_reader.cache_clear()
+        matcher.observer.cache_clear()
+
+
 @pytest.fixture(autouse=True)
 def default_logging():
     """Undo `log_to_file`, which every start of Spark or of a job calls."""
@@ -33,24 +43,33 @@ def default_logging():
 
 
 @pytest.fixture
-def caplog(caplog):
-    """The fixture of pytest, in plain text. After an SQL error, PySpark changes its format to JSON."""
-    caplog.handler.setFormatter(logging.Formatter())
+def caplog(caplog, monkeypatch):
+    """The fixture of pytest, in plain text. After an SQL error, PySpark sets a JSON formatter before each test."""
+    monkeypatch.setattr(caplog.handler, "format", logging.Formatter().format)
     return caplog
+
+
+@pytest.fixture
+def read_output(capfd):
+    """A function that returns the text of stdout and stderr, without the log lines of other tests' Kafka clients."""
+    return lambda: re.sub(r"%\d\|[\d.]+\|.*\n", "", "".join(capfd.readouterr()))
 
 
 @pytest.fixture(autouse=True)
 def process_as_before():
-    """Fail a test that changes the priority, working directory, garbage collector or signal handlers of its process."""
+    """Fail a test that changes its process's priority, umask, working directory, garbage collector or signals."""
     before = _process()
     yield
     assert _process() == before, "the test changed the state of the process that runs the following tests"
 
 
 def _process():
+    umask = os.umask(0o077)
+    os.umask(umask)
     return {
         # A lowered priority cannot be raised again, and Spark and the brokers would inherit it.
         "priority": os.getpriority(os.PRIO_PROCESS, 0),
+        "umask": umask,
         "folder": Path.cwd(),
         "collects garbage": gc.isenabled(),
         "signals": [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGPIPE)],

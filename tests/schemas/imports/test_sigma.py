@@ -284,11 +284,11 @@ def test_a_pipeline_keeps_the_modifiers(selection, step, expected, tmp_path):
         ("{'|startswith': x}", "name the field"),
     ],
 )
-def test_a_selection_without_an_exact_filter_is_rejected_with_a_remedy(selection, reason, tmp_path, capfd):
+def test_a_selection_without_an_exact_filter_is_rejected_with_a_remedy(selection, reason, tmp_path, read_output):
     steps = pipeline_of(tmp_path, PLACEHOLDERS, {"type": "field_name_mapping", "mapping": {None: ["m", "n"]}})
     with pytest.raises(ValidationError, match=reason):
         from_sigma(written(selection), steps)
-    assert capfd.readouterr().err == ""
+    assert read_output() == ""
 
 
 def exclusion(rules, key="user", product="windows"):

@@ -87,9 +87,7 @@ def test_a_streaming_query_keeps_its_checkpoint_in_plain_files(
     assert list(tmp_path.rglob(".*.crc")) == []
 
 
-def test_spark_errors_go_to_the_log_file_and_not_the_terminal(
-    spark: SparkSession, capfd: pytest.CaptureFixture[str]
-) -> None:
+def test_spark_errors_go_to_the_log_file_and_not_the_terminal(spark: SparkSession, read_output) -> None:
     mark = f"mark {uuid.uuid4().hex}"
 
     def fail(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -101,7 +99,7 @@ def test_spark_errors_go_to_the_log_file_and_not_the_terminal(
 
     with pytest.raises(Exception, match="raised"):
         spark.range(1).mapInArrow(fail, "id long").collect()
-    assert capfd.readouterr() == ("", "")
+    assert read_output() == ""
     java = spark._jvm
     assert java is not None
     log = Path(java.java.lang.System.getenv("TOCSIN_JVM_LOG"))

@@ -11,6 +11,11 @@ from tocsin.stream.base.config.job_log import JobLog, get_logger, log_step, stde
 from tocsin.stream.base.config.secrets import MASK, resolve_references
 
 
+def own_records(caplog):
+    """Leave out what the threads of earlier tests log."""
+    return [record for record in caplog.records if record.name == "host.job"]
+
+
 def write_all(log):
     log.make_current()
     log_step("step %d", 4)
@@ -36,12 +41,12 @@ def test_a_hosts_level_applies_unless_the_job_has_its_own(caplog):
     logger = get_logger("host.job")
     for level in (None, "info"):
         JobLog(logger, level)(f"at {level}")
-    assert (caplog.messages, logger.level) == (["at info"], logging.NOTSET)
+    assert ([record.message for record in own_records(caplog)], logger.level) == (["at info"], logging.NOTSET)
 
 
 def test_a_hosts_handler_receives_no_secret(caplog):
     secret = resolve_references("sasl.password", "in-a-traceback")
     get_logger("host.job").error("with %s", secret, exc_info=ValueError(secret))
-    (record,) = caplog.records
+    (record,) = own_records(caplog)
     assert secret not in repr(vars(record))
     assert logging.Formatter().format(record) == f"with {MASK}\nValueError: {MASK}"
