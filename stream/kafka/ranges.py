@@ -11,6 +11,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.common import deadline
+from tocsin.stream.base.common.deferred_signals import deferring_signals
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey
 
@@ -74,7 +75,8 @@ class PartitionReader:
         """Continue after the last records with a new consumer if the condition holds for the present one."""
         if condition(self._consumer):
             with suppress(KafkaException):  # an outage can include the provider of tokens; the caller asks again
-                old, self._consumer = self._consumer, self._open_consumer()
+                with deferring_signals():  # the wait for a token would discard a handler's exception
+                    old, self._consumer = self._consumer, self._open_consumer()
                 old.close()
 
     def add(self, start: Positions) -> None:

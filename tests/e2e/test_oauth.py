@@ -6,6 +6,7 @@ import json
 import os
 import signal
 import subprocess
+import threading
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -147,7 +148,7 @@ def test_a_job_logs_in_with_a_token_callback_and_abandons_its_batch_if_stopped_w
         assert job.stop() == 0
 
 
-@pytest.mark.exhaustive  # the failed login takes 10 s
+@pytest.mark.exhaustive  # a failed login takes 10 s
 @pytest.mark.parametrize("group", [None, "readers"])
 def test_a_reader_keeps_its_consumer_if_a_new_one_gets_no_token(kafka, callback, tmp_path, monkeypatch, group):
     topic = Topics().events
@@ -165,4 +166,7 @@ def test_a_reader_keeps_its_consumer_if_a_new_one_gets_no_token(kafka, callback,
             with monkeypatch.context() as patch:
                 patch.setattr(TopicWatch, "is_stranded", lambda *_: True)
                 assert reader.read(0.1) == []
+                threading.Timer(2, os.kill, [os.getpid(), signal.SIGINT]).start()
+                with pytest.raises(KeyboardInterrupt):
+                    reader.read(5)
             send_and_read(b"after")

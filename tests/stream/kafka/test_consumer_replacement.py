@@ -13,9 +13,13 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import PartitionReader
 
 
+def creating_topics(broker):
+    return quiet(broker.bootstrap_servers) | {"allow.auto.create.topics": True}
+
+
 def test_a_new_consumer_resumes_after_markers_and_aborted_records(broker):
     topic = uuid.uuid4().hex
-    producer = Producer(quiet(broker.bootstrap_servers) | {"transactional.id": topic})
+    producer = Producer(creating_topics(broker) | {"transactional.id": topic})
     producer.init_transactions()
 
     def write(value, finish):
@@ -40,7 +44,7 @@ def test_a_new_consumer_resumes_after_markers_and_aborted_records(broker):
 @pytest.mark.exhaustive  # starts a broker twice
 def test_a_new_consumer_detects_a_log_that_was_truncated_and_has_grown_again(tmp_path):
     def write(*values):
-        producer = Producer(quiet(broker.bootstrap_servers))
+        producer = Producer(creating_topics(broker))
         for value in values:
             producer.produce("t", value, partition=0)
         assert producer.flush(60) == 0

@@ -16,6 +16,7 @@ from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.notification_filter import NotificationFilter
 from tocsin.stream.apps.client.reading.reader import explained_errors, warn_of_denied_topic
 from tocsin.stream.apps.client.reading.topic_watch import TopicWatch
+from tocsin.stream.base.common.deferred_signals import deferring_signals
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import error_type
 from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
@@ -128,7 +129,8 @@ class GroupReader(Closeable):
     def _replace_consumer(self) -> None:
         """Join as a new member, which resumes at the committed offsets."""
         try:
-            old, self._consumer = self._consumer, Consumer(self._configuration)
+            with deferring_signals():  # the wait for a token would discard a handler's exception
+                old, self._consumer = self._consumer, Consumer(self._configuration)
         except KafkaException:  # an outage can include the provider of tokens; the watch asks again
             return
         topics, self._subscribed = self._subscribed, set()
