@@ -16,7 +16,7 @@ from confluent_kafka import (
     Message,
     TopicPartition,
 )
-from confluent_kafka.admin import AdminClient, ListOffsetsResultInfo, OffsetSpec
+from confluent_kafka.admin import ListOffsetsResultInfo, OffsetSpec
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import RetriableError
@@ -37,6 +37,7 @@ from tocsin.stream.kafka.client_config import (
     transactional_producer,
 )
 from tocsin.stream.kafka.errors import ConnectionErrors, as_acl_error, configuration_error, unreachable_error
+from tocsin.stream.kafka.finalization import AdminClient
 from tocsin.stream.kafka.token_callback import check_callback
 
 __all__ = [

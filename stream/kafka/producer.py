@@ -10,6 +10,7 @@ from typing import Any
 import confluent_kafka
 
 from tocsin.stream.kafka.cleanup_calls import call_without_context
+from tocsin.stream.kafka.finalization import SafeFinalizer
 
 STEP_SECONDS = 0.15
 """confluent-kafka divides a flush of 0.2 s or more into steps."""
@@ -17,7 +18,7 @@ STEP_SECONDS = 0.15
 FULL_QUEUE_SECONDS = 0.1
 
 
-class Producer(confluent_kafka.Producer):
+class Producer(confluent_kafka.Producer, SafeFinalizer):
     """A producer whose `flush` raises KafkaException for a fatal error, such as being fenced.
 
     confluent-kafka raises that exception in one step of a long flush, and still takes the next step. A callback that

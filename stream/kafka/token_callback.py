@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import pkgutil
 import sys
+import threading
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -22,6 +23,9 @@ ARGUMENT: Final = "sasl.oauthbearer.config"
 
 LATEST_EXPIRY: Final = 1e11
 """The year 5138 in seconds, and 1973 in milliseconds."""
+
+callback_threads: set[int] = set()
+"""The ids of librdkafka's threads that have asked for a token; see `tocsin.stream.kafka.finalization`."""
 
 
 class Token(NamedTuple):
@@ -47,6 +51,8 @@ class TokenCallback:
         TocsinError
             The function cannot be imported, raises, or returns something else than a valid token.
         """
+        if sys._getframe().f_back is None:  # no Python code is the caller
+            callback_threads.add(threading.get_ident())
         try:
             function = pkgutil.resolve_name(self.name)
         except Exception as error:  # importing runs the user's code

@@ -16,10 +16,11 @@ from confluent_kafka import (
     TopicCollection,
     TopicPartition,
 )
-from confluent_kafka.admin import AclOperation, AdminClient, ConfigResource, OffsetSpec, ResourceType
+from confluent_kafka.admin import AclOperation, ConfigResource, OffsetSpec, ResourceType
 
 from tocsin.stream.base.common import deadline
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.finalization import AdminClient
 
 UNLIMITED = 2**63 - 1
 

@@ -7,7 +7,7 @@ import time
 from collections.abc import Sequence
 
 from confluent_kafka import Consumer, KafkaError, KafkaException
-from confluent_kafka.admin import AdminClient, TopicMetadata
+from confluent_kafka.admin import TopicMetadata
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings
@@ -15,6 +15,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey
 from tocsin.stream.kafka.consumer_probe import ConsumerProbe
 from tocsin.stream.kafka.errors import unreachable_error
+from tocsin.stream.kafka.finalization import AdminClient
 
 INTERVAL_SECONDS = 1.0
 
