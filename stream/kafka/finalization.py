@@ -12,7 +12,7 @@ from confluent_kafka import admin
 
 from tocsin.stream.kafka.token_callback import callback_threads
 
-DELAY_SECONDS = 1.0
+DELAY_SECONDS = 5.0
 """Outlasts the collection, so that the timer has the last reference."""
 
 

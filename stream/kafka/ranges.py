@@ -74,9 +74,11 @@ class PartitionReader:
     def replace_consumer_if(self, condition: Callable[[Consumer], bool]) -> None:
         """Continue after the last records with a new consumer if the condition holds for the present one."""
         if condition(self._consumer):
-            with suppress(KafkaException):  # an outage can include the provider of tokens; the caller asks again
-                with deferring_signals():  # the wait for a token would discard a handler's exception
-                    old, self._consumer = self._consumer, self._open_consumer()
+            with (
+                deferring_signals(),  # the wait for a token would discard a handler's exception
+                suppress(KafkaException),  # an outage can include the provider of tokens; the caller asks again
+            ):
+                old, self._consumer = self._consumer, self._open_consumer()
                 old.close()
 
     def add(self, start: Positions) -> None:

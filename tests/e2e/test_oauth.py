@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from confluent_kafka import Consumer
 
 from tests.e2e.harness import PATIENCE, JobUnderTest, Topics, set_topic_config, started
 from tests.e2e.identity_provider import CLIENT, SCOPE, SECRET, IdentityProvider, identity_provider, oauth_broker
@@ -170,3 +171,22 @@ def test_a_reader_keeps_its_consumer_if_a_new_one_gets_no_token(kafka, callback,
                 with pytest.raises(KeyboardInterrupt):
                     reader.read(5)
             send_and_read(b"after")
+
+
+@pytest.mark.exhaustive
+def test_a_group_reads_on_after_ctrl_c_during_a_successful_replacement(kafka, callback, monkeypatch):
+    def create_and_interrupt(configuration):
+        signal.raise_signal(signal.SIGINT)
+        return Consumer(configuration)
+
+    topic = Topics().events
+    settings = _settings(kafka[1], callback | {"topics.events": topic})
+    with closing(Connection(settings)) as connection:
+        Sender(settings, topic, connection).send_alone(None, b"sent")
+        with GroupReader(connection, topic, [topic]) as reader:
+            with monkeypatch.context() as patch:
+                patch.setattr(TopicWatch, "is_stranded", lambda *_: True)
+                patch.setattr(f"{GroupReader.__module__}.Consumer", create_and_interrupt)
+                with pytest.raises(KeyboardInterrupt):
+                    reader.read(0.1)
+            wait_for(lambda: reader.read(0.1), PATIENCE)

@@ -33,5 +33,7 @@ def deferring_signals() -> Iterator[None]:
         yield
     finally:
         restore()
-        if received:
+        if received and callable(handler := handlers[signal.Signals(received[0])]):
+            handler(received[0], None)  # asyncio has seen the signal already, and would see a raised one again
+        elif received:
             signal.raise_signal(received[0])

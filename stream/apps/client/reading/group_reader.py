@@ -101,7 +101,8 @@ class GroupReader(Closeable):
         self._subscribe({topic for topic, _ in self._watch.poll()})
         with explained_errors(self._settings, self._topics):
             if self._watch.is_stranded(self._consumer):
-                self._replace_consumer()
+                with deferring_signals():  # the wait for a token would discard a handler's exception
+                    self._replace_consumer()
             message = self._consumer.poll(seconds)
             if message is None or not self._is_record(message):
                 return []
@@ -129,8 +130,7 @@ class GroupReader(Closeable):
     def _replace_consumer(self) -> None:
         """Join as a new member, which resumes at the committed offsets."""
         try:
-            with deferring_signals():  # the wait for a token would discard a handler's exception
-                old, self._consumer = self._consumer, Consumer(self._configuration)
+            old, self._consumer = self._consumer, Consumer(self._configuration)
         except KafkaException:  # an outage can include the provider of tokens; the watch asks again
             return
         topics, self._subscribed = self._subscribed, set()
