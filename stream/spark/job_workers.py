@@ -84,5 +84,4 @@ def _load_once() -> None:
 @cache
 def _close_indexes_once(start: str) -> None:
     """A worker outlives its job. The index may have been rebuilt since, with the same version numbers."""
-    matcher.index_reader.cache_clear()
-    matcher.observer.cache_clear()
+    matcher.forget_indexes()

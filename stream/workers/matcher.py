@@ -113,6 +113,12 @@ def observer(index: str, shard: Shard | None = None) -> StatisticsObserver:
     return StatisticsObserver(index)
 
 
+def forget_indexes() -> None:
+    """Drop this process's cached readers and collectors, which keep the files of their indexes open."""
+    index_reader.cache_clear()
+    observer.cache_clear()
+
+
 @dataclass
 class MatchRun:
     """The state of a running matching task: its counts and current block size. Encodes the task's output."""

@@ -273,8 +273,7 @@ def find_difference(seed: int, counts: Counts) -> str | None:
             error.add_note(f"reproduce with: python -m tests.fuzz.wire --seed {seed}")
             raise
         finally:
-            worker.index_reader.cache_clear()  # they hold the folder's files
-            worker.observer.cache_clear()
+            worker.forget_indexes()  # they hold the folder's files
 
 
 def summary(counts: Counts, seconds: float) -> str:

@@ -27,8 +27,7 @@ def earlier_secrets_forgotten():
 def earlier_indexes_closed():
     """A worker keeps every index open that it has matched, and the tests would run out of file descriptors."""
     if matcher := sys.modules.get("tocsin.stream.workers.matcher"):  # importing it would load Numba
-        matcher.index_reader.cache_clear()
-        matcher.observer.cache_clear()
+        matcher.forget_indexes()
 
 
 @pytest.fixture(autouse=True)

@@ -25,6 +25,10 @@ from tocsin.stream.kafka import clients
 PATIENCE = 90
 
 
+def point_to(bootstrap, broker):
+    bootstrap.target = int(broker.bootstrap_servers.rpartition(":")[2])
+
+
 def settings_that_bootstrap_once(bootstrap):
     """With the default strategy, a rare race has the same effect."""
     settings = settings_of_its_own(BrokerAddress(f"{HOST}:{bootstrap.port}"))
@@ -39,15 +43,12 @@ def test_only_transactional_producers_keep_to_the_brokers_that_they_know():
 
 @pytest.mark.exhaustive  # starts a broker twice
 def test_the_client_a_reader_and_the_server_follow_a_broker_to_its_new_port(tmp_path):
-    def point_to(broker):
-        bootstrap.target = int(broker.bootstrap_servers.rpartition(":")[2])
-
     def publishes():
         with suppress(tocsin.TocsinError):
             return client.publish({"a": "after"})
 
     with Proxy() as bootstrap, Broker(tmp_path) as old:
-        point_to(old)
+        point_to(bootstrap, old)
         settings = settings_of_its_own(BrokerAddress(f"{HOST}:{bootstrap.port}"))
         with tocsin.Client(settings=settings) as client, served(settings) as api:
             client.publish({"a": "before"})
@@ -56,7 +57,7 @@ def test_the_client_a_reader_and_the_server_follow_a_broker_to_its_new_port(tmp_
                 old.stop()
                 with Broker(tmp_path) as new:
                     assert new.bootstrap_servers != old.bootstrap_servers
-                    point_to(new)
+                    point_to(bootstrap, new)
                     wait_for(publishes, PATIENCE, "the client did not reconnect")
                     wait_for(lambda: reader.read(0.1), PATIENCE, "the reader did not reconnect")
                     assert (client.subscriptions(), client.dead_letters()) == ([], [])
@@ -68,7 +69,7 @@ def test_the_client_a_reader_and_the_server_follow_a_broker_to_its_new_port(tmp_
 @pytest.mark.parametrize("group", [None, "readers"])
 def test_a_reader_resumes_although_librdkafka_does_not_bootstrap_again(tmp_path, group):
     def publish(broker, number):
-        bootstrap.target = int(broker.bootstrap_servers.rpartition(":")[2])
+        point_to(bootstrap, broker)
         with tocsin.Client(settings=settings) as client:
             client.publish({"n": number}, key="one partition")
 
@@ -96,7 +97,7 @@ def test_a_reader_resumes_although_librdkafka_does_not_bootstrap_again(tmp_path,
 @pytest.mark.exhaustive  # starts a broker twice
 def test_the_alert_log_is_followed_although_librdkafka_does_not_bootstrap_again(tmp_path):
     def append(broker, key):
-        bootstrap.target = int(broker.bootstrap_servers.rpartition(":")[2])
+        point_to(bootstrap, broker)
         producer = Producer({"bootstrap.servers": broker.bootstrap_servers})
         producer.produce(alert_topic_of(settings), b"\3", key, partition=0)  # the first and last part of a message
         assert producer.flush(PATIENCE) == 0
