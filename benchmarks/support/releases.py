@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[2]
 BASELINE = "e1fd72c"
 """The release that the benchmarks compare with."""
 
-RELEASES = {"0.2.0": "c7a8527", "0.3.0": "7dcec07a", "0.4.0": "f96f0818", "0.5.0": "fbbf0718", "0.6.0": "5ef7f859"}
+RELEASES = {"0.2.0": "c7a8527", "0.3.0": "7dcec07a", "0.4.0": "f96f0818", "0.5.0": "fbbf0718", "0.6.0": "61d05308"}
 """The commits of the releases that ``make compare`` can run, oldest first."""
 
 SOURCE_FOLDERS = ("schemas", "index", "stream", "src")

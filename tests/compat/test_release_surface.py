@@ -18,7 +18,7 @@ pytestmark = pytest.mark.core
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
-RELEASES = ("e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818", "fbbf0718", "5ef7f859")
+RELEASES = ("e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818", "fbbf0718", "61d05308")
 RELEASED = [line for commit in RELEASES for line in (HERE / f"{commit}.txt").read_text().splitlines()]
 
 NEW_DEFAULTS = {"setting job.max_events_per_batch 20000": "setting job.max_events_per_batch None"}

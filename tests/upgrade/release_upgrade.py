@@ -16,7 +16,7 @@ from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tests.support.waiting import wait_for
 
-RELEASES = ["e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818", "fbbf0718", "5ef7f859"]
+RELEASES = ["e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818", "fbbf0718", "61d05308"]
 WITHOUT_STATE_TOPIC = {"e1fd72c"}
 WITH_ALERTS = RELEASES[2:]
 LATE_EVENTS_END_RUNS = {"c7a8527"}
