@@ -22,22 +22,16 @@ from tocsin.index.alerts.firings import Firings, OpenIncident, Output, list_inci
 from tocsin.index.alerts.kernels import apply_steps, fire_timers
 from tocsin.index.alerts.keys import bounded_keys
 from tocsin.index.alerts.last_match import NO_PARTITION, encode_last_match, events_of
-from tocsin.index.alerts.recipients import Recipients, Version, changes_recipient
+from tocsin.index.alerts.recipients import Recipients, changes_recipient
 from tocsin.index.alerts.steps import Groups, unpack_steps
-from tocsin.index.alerts.storage import link_entries
-from tocsin.index.alerts.upgrade import upgrade_arrays
+from tocsin.index.alerts.stored_state import StoredState, decode_state, encode_state
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.segments.shards import id_hashes
 from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
-from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
 
 _STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED, at.LATE, at.UNRELATED, at.IGNORED]
-_ARRAYS = {"counters", "rules", "entries", "arena", "definitions"}
-_RECIPIENT_ARRAYS = {"recipients", "places"}
 _NO_ORIGIN = "", NO_PARTITION, -1, None
-_definitions_decoder = msgspec.msgpack.Decoder(tuple[list[Definition | None], list[int], list[int]])
-_recipients_decoder = msgspec.msgpack.Decoder(dict[int, list[Version]])
 
 
 class Totals(NamedTuple):
@@ -272,21 +266,7 @@ class AlertState:
 
     def to_arrays(self) -> dict[str, npt.NDArray[Any]]:
         """Return the whole state as flat arrays, which are valid until the next change."""
-        tables = self._tables
-        arrays: dict[str, npt.NDArray[Any]] = {
-            "format": np.array([at.FORMAT], np.int64),
-            "counters": tables.counters[: at.STORED_COUNTERS],
-            "rules": tables.rules[: len(self._definitions)].ravel(),
-            "entries": tables.entries[: self.keys].ravel(),
-            "arena": tables.arena[: tables.counters[at.WORDS]],
-            "definitions": np.frombuffer(
-                msgspec.msgpack.encode((self._definitions, self._free, self._removed)), np.uint8
-            ),
-        }
-        if self._recipients:
-            arrays["recipients"] = np.frombuffer(msgspec.msgpack.encode(dict(self._recipients)), np.uint8)
-            arrays["places"] = tables.places[: self.keys]
-        return arrays
+        return encode_state(StoredState(self._tables, self._definitions, self._free, self._removed, self._recipients))
 
     @classmethod
     def from_arrays(cls, arrays: Mapping[str, Any]) -> Self:
@@ -297,36 +277,11 @@ class AlertState:
         TocsinError
             This release does not understand the state.
         """
-        is_first_format = "format" not in arrays
-        if not is_first_format:
-            check_format(arrays["format"])
-        expected = _ARRAYS | _RECIPIENT_ARRAYS if "recipients" in arrays else _ARRAYS
-        if different := sorted((arrays.keys() - {"format"}) ^ expected):
-            raise _unknown_state(f"differs in the array {different[0]!r:.40} from those that this release writes")
-        counters, rules, entries, arena = (
-            np.frombuffer(arrays[name], "<i8") for name in ("counters", "rules", "entries", "arena")
-        )
         state = cls()
-        try:
-            definitions, state._free, state._removed = _definitions_decoder.decode(arrays["definitions"])
-            if "recipients" in arrays:
-                state._recipients.update(_recipients_decoder.decode(arrays["recipients"]))
-        except msgspec.DecodeError as error:
-            raise _unknown_state(f"has subscriptions that this release cannot read ({error})") from error
-        if is_first_format:
-            counters, rules, entries, arena = upgrade_arrays(counters, rules, entries, arena, definitions)
-        if (version := counters[at.RULES]) > at.CURRENT_RULES:
-            raise _unknown_state(f"has version {version} of the rules, and this release knows up to {at.CURRENT_RULES}")
+        state._tables, definitions, state._free, state._removed, state._recipients = decode_state(arrays)
         state._definitions = [definition and _with_shared_policy(definition) for definition in definitions]
         state._slots = {found.id: slot for slot, found in enumerate(definitions) if found is not None}
-        counters = np.pad(counters, (0, at.COUNTERS - at.STORED_COUNTERS))
-        state._tables = tables = allocate(rules.reshape(-1, at.RULE_COLUMNS).copy(), counters)
         state._has_unstarted = True
-        tables.entries[: state.keys] = entries.reshape(-1, at.ENTRY_COLUMNS)
-        tables.arena[: len(arena)] = arena
-        link_entries(tables)
-        if state._recipients:
-            state._tables = with_places(tables, np.frombuffer(arrays["places"], "<i8"))
         return state
 
     def _keep_recipients(self, versions: Mapping[int, tuple[Definition | None, Definition]], since: int) -> None:
@@ -411,16 +366,6 @@ class AlertState:
             larger = np.zeros(needed + blob_words, np.int64)
             larger[: counters[at.WORDS]] = arena[: counters[at.WORDS]]
             self._tables = self._tables._replace(arena=larger, arena_bytes=larger.view(np.uint8))
-
-
-def check_format(stored: Any) -> None:
-    """Raise `TocsinError` if a later release wrote the state that has this array ``format``."""
-    if (number := int(np.frombuffer(stored, "<i8")[0])) != at.FORMAT:
-        raise _unknown_state(f"has format {number}, and this release reads formats up to {at.FORMAT}")
-
-
-def _unknown_state(problem: str) -> TocsinError:
-    return TocsinError(f"the alert state {problem}; install the release that wrote it, or a later one")
 
 
 def _with_shared_policy(definition: Definition) -> Definition:

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import msgspec
 
-from tocsin.index.alerts.state import AlertState, check_format
+from tocsin.index.alerts.state import AlertState
+from tocsin.index.alerts.stored_state import check_format
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts.replay import LogReplay, Progress
 from tocsin.stream.alerts.spool import Place, Spool
