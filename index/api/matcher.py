@@ -1,15 +1,14 @@
 """`Matcher`: subscriptions and matching inside one Python process, without Kafka or Spark.
 
-This is one public class, with the docstrings of its methods. Those that change subscriptions are in `SubscriptionSet`.
+This module has the public methods that match. Those that change subscriptions are in `SubscriptionSet`, and
+`SearchableSet` chooses between the kernels and the oracle.
 """
 
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Mapping
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from time import time_ns
 from typing import Any, Self
 
@@ -17,37 +16,29 @@ import msgspec
 import numpy as np
 
 from tocsin.index.api import conversion
-from tocsin.index.api.alerting import MatcherAlerts, Notifications, find_incidents
+from tocsin.index.api.alerting import MatcherAlerts, find_incidents
 from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput
-from tocsin.index.api.event_decoder import EventDecoder
-from tocsin.index.api.oracle_search import Outcome, match_with_oracle, suits_oracle
 from tocsin.index.api.packing import pack, unpack, without_attributes
 from tocsin.index.api.persistence import IndexLoader
-from tocsin.index.api.projection import may_widen, projection_of
 from tocsin.index.api.results import Alert, Explanation, Incident, Match
-from tocsin.index.api.search import EventSearch, RankingOptions
-from tocsin.index.api.subscription_set import SubscriptionSet
+from tocsin.index.api.search import RankingOptions
+from tocsin.index.api.searchable_set import SearchableSet
 from tocsin.index.api.tables import Table
-from tocsin.index.primitives.columns.byte_rows import Int64s
-from tocsin.index.primitives.jit.compilation import await_kernels
-from tocsin.index.primitives.jit.interpreter import interpreting
 from tocsin.index.primitives.jit.locks import delay_fork
-from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.storage.directory import AnyPath
 from tocsin.index.tools.explain.explanation import explain
 from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, DEFAULT_MEMORY_BYTES
 from tocsin.schemas.codecs.event_ranking import Seed, to_ranking, to_rankings
 from tocsin.schemas.errors import TocsinError, ValidationError
-from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.state_errors import NotFoundError
 
 _ALL_MATCHES = RankingOptions()
 
 
-class Matcher(SubscriptionSet):
+class Matcher(SearchableSet):
     """A set of subscriptions that events are matched against, with the same results as the streaming job.
 
     All methods are thread-safe, and each call is atomic. Calls of `match` and `match_many` run in parallel, each on the
@@ -85,9 +76,6 @@ class Matcher(SubscriptionSet):
     ) -> None:
         report_first_compilation()
         super().__init__(engine, limits, MatcherAlerts(alert_memory_bytes, alert_grace))
-        self._search: EventSearch | None = None  # of the latest snapshot that was matched
-        self._may_widen = False  # whether its projection may be outdated later
-        self._notify_search: EventSearch | None = None  # of its subscriptions without policies
 
     @classmethod
     def open(cls, directory: AnyPath, *, limits: Limits = DEFAULT_LIMITS) -> Self:
@@ -323,76 +311,6 @@ class Matcher(SubscriptionSet):
         place = conversion.find_place(Match(id, summary.score, subscription.labels), result, limit, ranking)
         return msgspec.structs.replace(summary, rank=place.rank, displaced_by=place.displaced_by)
 
-    def _match_while_compiling(self, texts: list[bytes], time: int, options: RankingOptions) -> Outcome | None:
-        """Return the answer of the kernels that are ready, or else the oracle's. Return None once all are ready."""
-        while not self._index.poll_kernels():
-            times = np.full(len(texts), time)
-            if (outcome := self._match_early(texts, times, options)) is not None:
-                return outcome
-            with delay_fork(), self._lock:
-                self._check_analyser()
-                outcome = match_with_oracle(self._index, texts, times.tolist(), options, self._limits)
-            if outcome is not None:
-                return outcome
-            # Without the lock, so that small calls and forks go ahead.
-            await_kernels(self._index.engine.name, self._can_match_early)
-        return None
-
-    def _can_match_early(self) -> bool:
-        """A missing kernel interrupts the call. The index survives that, but an alert state could lose a change."""
-        return not len(self._alerts.state) and self._index.early_kernels.are_worth_trying()
-
-    def _match_early(self, texts: list[bytes], times: Int64s, options: RankingOptions) -> Outcome | None:
-        if not self._can_match_early():
-            return None
-        with delay_fork():
-            return self._index.early_kernels.attempt(
-                lambda: match_texts(self._current(texts), texts, times, options, stops=False)
-            )
-
-    def _notify(
-        self, texts: list[bytes], times: Int64s, options: RankingOptions, stops: bool
-    ) -> tuple[Notifications, list[Warning]]:
-        """Apply the policies. While compiling, the oracle matches and the kernels of the state are interpreted."""
-        if not self._index.poll_kernels():
-            with delay_fork(), self._lock, interpreting():
-                if (snapshot := self._unindexed_policies()) is not None:
-                    match = partial(match_with_oracle, self._index, texts, times.tolist(), options, self._limits)
-                    if (outcome := self._alerts.notify(snapshot, match, times, stops)) is not None:
-                        return outcome, self._alerts.take_warnings()
-            await_kernels(self._index.engine.name)
-        with delay_fork(), self._lock:
-            decoder = self._search_of(snapshot := self._snapshot(texts)).decoder
-            search, plain = self._notify_search, snapshot.without_policies
-            if search is None or search.snapshot is not plain or search.decoder is not decoder:
-                search = self._notify_search = EventSearch(plain, decoder, search)
-            match_plain = partial(match_texts, search, texts, times, options, stops)
-            outcome = self._alerts.notify(snapshot, match_plain, times, stops)
-            assert outcome is not None
-            return outcome, self._alerts.take_warnings()
-
-    @contextmanager
-    def _current_alerts(self) -> Iterator[None]:
-        """Hold the lock, with an alert state that knows the present subscriptions."""
-        if not self._index.poll_kernels():
-            with delay_fork(), self._lock, interpreting():
-                if (snapshot := self._unindexed_policies()) is not None:
-                    self._alerts.follow(snapshot)
-                    yield
-                    return
-            await_kernels(self._index.engine.name)
-        with delay_fork(), self._lock:
-            self._alerts.follow(self._snapshot(()))
-            yield
-
-    def _unindexed_policies(self) -> Snapshot | None:
-        """Return the subscriptions with policies for the oracle, or None if waiting for the kernels is quicker."""
-        self._check_analyser()
-        if not suits_oracle(self._index):
-            return None
-        self._alerts.apply_replaced(())
-        return self._index.unindexed_policies()
-
     def _to_options(
         self,
         top: int | None,
@@ -406,27 +324,3 @@ class Matcher(SubscriptionSet):
         if group_by is not None and group_by not in self._checked_labels:
             self._warn_of_unused_label(group_by)
         return options
-
-    def _current(self, texts: Sequence[bytes]) -> EventSearch:
-        """Return the search of the subscriptions as of now. It can be used without the lock."""
-        search = self._search
-        if (
-            search is not None
-            and search.snapshot is self._index.settled
-            and not self._may_widen
-            and analyser() == self._analyser  # otherwise `_snapshot` raises the error
-        ):
-            return search
-        with self._lock:
-            return self._search_of(self._snapshot(texts))
-
-    def _search_of(self, snapshot: Snapshot) -> EventSearch:
-        search, projection, self._may_widen = self._search, projection_of(snapshot), may_widen(snapshot)
-        if search is None or search.snapshot is not snapshot or search.decoder.projection is not projection:
-            is_same = search is not None and search.decoder.projection is projection
-            decoder = search.decoder if search and is_same else EventDecoder(projection, self._limits)
-            previous, search = search, EventSearch(snapshot, decoder, search)
-            if previous is not None and not snapshot.search.has_same_steps(previous.snapshot.search):
-                self._notify_search = None  # it would keep segments alive that have been merged
-            self._search = search
-        return search

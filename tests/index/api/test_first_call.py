@@ -17,8 +17,7 @@ from tests.contract.test_routes import PREDICATE_EXAMPLES
 from tests.support.alert_workload import random_event, random_filter, random_policy, vary_policy
 from tests.support.seeds import seeds
 from tocsin import Matcher, ValidationError
-from tocsin.index.api import matcher as matcher_module
-from tocsin.index.api import oracle_search
+from tocsin.index.api import oracle_search, searchable_set
 from tocsin.index.primitives.jit import compilation, marker
 from tocsin.index.primitives.jit.cache import KernelMissing, cached_only, is_cached_only
 from tocsin.index.primitives.jit.folders import writable_folder
@@ -238,7 +237,7 @@ def test_a_kernel_that_is_not_loaded_is_interpreted_instead_of_compiled():
 @pytest.mark.parametrize("many", ["events", "subscriptions"])
 def test_only_work_that_outlasts_the_compilation_waits(compiling, monkeypatch, many):
     waiting, finish = threading.Event(), threading.Event()
-    monkeypatch.setattr(matcher_module, "await_kernels", lambda *_: waiting.set() or finish.wait(600))
+    monkeypatch.setattr(searchable_set, "await_kernels", lambda *_: waiting.set() or finish.wait(600))
     monkeypatch.setattr(compilation.Compilation, "estimate", lambda _: (0.9, 1.0))
     events = EVENTS[:1] * (10_000 if many == "events" else 1)
     with ThreadPoolExecutor(1) as pool:
