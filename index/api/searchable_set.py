@@ -108,7 +108,7 @@ class SearchableSet(SubscriptionSet):
         search = self._search
         if (
             search is not None
-            and search.snapshot is self._index.settled
+            and search.snapshot is self._index.tail.settled
             and not self._may_widen
             and analyser() == self._analyser  # otherwise `_snapshot` raises the error
         ):

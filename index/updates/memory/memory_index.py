@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, MutableSequence, Sequence, Set
+from collections.abc import Iterable, MutableSequence, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -19,13 +19,11 @@ from tocsin.index.updates.memory.background_merge import BackgroundMerge
 from tocsin.index.updates.memory.listing import Selection, has_label, list_subscriptions
 from tocsin.index.updates.memory.memory_segments import build_segments, decode_live, delete_ids, open_segments
 from tocsin.index.updates.memory.merge_scheduler import MergeScheduler
+from tocsin.index.updates.memory.tail_changes import Tail
 from tocsin.index.updates.tail import DirectEvaluation
 from tocsin.schemas.codecs.wire_subscription import run_end_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
-
-REPLACED_LIMIT = 10_000
-"""The tail is applied early if it holds more replaced versions than this, and than it has ids."""
 
 
 class Rejection(NamedTuple):
@@ -49,8 +47,8 @@ class MemoryIndex:
     ----------
     failures
         The rejections and the warnings of builds, for the caller to remove and report.
-    settled
-        The snapshot, while `snapshot` would do nothing but return it; otherwise None. Any thread may read it.
+    tail
+        The changes since the last build, which starts a new one.
     early_kernels
         For a `snapshot` and its search before `poll_kernels` holds.
     """
@@ -59,17 +57,9 @@ class MemoryIndex:
         self.engine = engine
         self._selective = engine if isinstance(engine, SelectiveEngine) else None  # once: protocol checks are slow
         self._snapshot = snapshot or Snapshot(0, (), {})
-        self._tail: dict[str, Subscription | None] = {}  # None is a tombstone
-        self._replaced: dict[str, list[Subscription | None]] = {}  # the tail's earlier versions, in case of a rejection
-        self._replaced_count = 0
-        self._matched: dict[int, Subscription] = {}  # by identity: the tail's versions that are in effect already
-        self._masked: tuple[int, Set[str]] = -1, set()  # a version, and ids that are deleted from all of its segments
-        self._direct = DirectEvaluation()
-        self._with_tail: Snapshot | None = None  # the segments and the directly evaluated tail, until the next change
-        self._unindexed_policies: Snapshot | None = None  # until the next change
+        self.tail = Tail()
         self._merges = MergeScheduler(engine)
         self.failures = deque[Rejection | str]()
-        self.settled: Snapshot | None = None
         self._has_kernels, self._is_deferred = False, True
         self.early_kernels = EarlyKernels(engine.name)
 
@@ -86,28 +76,30 @@ class MemoryIndex:
 
     def count(self) -> int:
         """Return the number of subscriptions, without applying the tail."""
-        changes = ((new is not None) - (self._snapshot.get(id_) is not None) for id_, new in self._tail.items())
+        changes = ((new is not None) - (self._snapshot.get(id_) is not None) for id_, new in self.tail.latest.items())
         return self._snapshot.stats.subscriptions + sum(changes)
 
     def subscriptions(self) -> dict[str, Subscription]:
         """Return all subscriptions by id for matching. The tail is not applied, but can no longer be rejected."""
-        self._matched |= {id(s): s for s in self._tail.values() if s is not None}
+        self.tail.matched |= {id(one): one for one in self.tail.subscriptions()}
         found: dict[str, Subscription | None] = {}
         for live in self._snapshot.segments:
             deleted = set(live.dead.tolist())
             found |= {s.id: s for ordinal, s in enumerate(live.segment.rows.subscriptions()) if ordinal not in deleted}
-        return {id_: subscription for id_, subscription in (found | self._tail).items() if subscription is not None}
+        return {
+            id_: subscription for id_, subscription in (found | self.tail.latest).items() if subscription is not None
+        }
 
     def unindexed_policies(self) -> Snapshot:
         """Return those of `subscriptions` that have policies, in a snapshot that the oracle evaluates."""
-        if self._unindexed_policies is None:
+        if self.tail.policies is None:
             chosen = [one for one in self.subscriptions().values() if one.alert is not None]
-            self._unindexed_policies = Snapshot(0, DirectEvaluation().segments(self.engine, chosen), {})
-        return self._unindexed_policies
+            self.tail.policies = Snapshot(0, DirectEvaluation().segments(self.engine, chosen), {})
+        return self.tail.policies
 
     def lacks_label(self, name: str) -> bool:
         """Return whether there are subscriptions, and none of them has a label of this name."""
-        tail = [new for new in self._tail.values() if new is not None]
+        tail = self.tail.subscriptions()
         is_used = any(name in new.labels for new in tail) or has_label(self._snapshot, name)
         return not is_used and bool(tail or self._snapshot.segments)
 
@@ -120,14 +112,9 @@ class MemoryIndex:
     def put(self, subscriptions: Sequence[Subscription]) -> None:
         """Add or replace subscriptions that the engine can express."""
         has_kernels = self.poll_kernels()  # starts compiling before the first event arrives
-        if has_kernels and self._replaced_count > max(REPLACED_LIMIT, len(self._tail)):
+        if has_kernels and self.tail.has_many_replaced:
             self.snapshot()
-        latest = {subscription.id: subscription for subscription in subscriptions}
-        for id_ in latest.keys() & self._tail.keys():
-            self._replaced.setdefault(id_, []).append(self._tail[id_])
-            self._replaced_count += 1
-        self.settled = self._with_tail = self._unindexed_policies = None
-        self._tail.update(latest)
+        self.tail.put(subscriptions)
 
     def put_tables(self, bound: Sequence[StoredSubscriptions], alone: Sequence[Subscription]) -> bool:
         """Index compiled subscriptions and others with distinct ids at once, after the tail.
@@ -141,7 +128,7 @@ class MemoryIndex:
         except (BuildRejection, EngineFailure):
             return False
         ids = ByteRows.concatenate([segment.rows.ids for segment in segments])
-        self.settled = self._with_tail = self._unindexed_policies = None
+        self.tail = Tail()
         self._snapshot = self._successor(ids, open_segments(self.engine, segments), failures)
         self.failures += failures
         return True
@@ -150,30 +137,27 @@ class MemoryIndex:
         """Remove a subscription and return whether it existed."""
         if self.get(id_) is None:
             return False
-        self.settled = self._with_tail = self._unindexed_policies = None
-        self._tail[id_] = None
+        self.tail.remove(id_)
         return True
 
     def get(self, id_: str) -> Subscription | None:
         """Return the subscription with this id, or None."""
-        return self._tail[id_] if id_ in self._tail else self._snapshot.get(id_)
+        return self.tail.latest[id_] if id_ in self.tail.latest else self._snapshot.get(id_)
 
     def select(self, selection: Selection) -> list[Subscription]:
         """Return the selected subscriptions in the order of their ids, without applying the tail."""
-        return list_subscriptions(self._snapshot, self._tail, selection)
+        return list_subscriptions(self._snapshot, self.tail.latest, selection)
 
     def snapshot(self) -> Snapshot:
         """Index the tail and return the current segments. If this is interrupted, the index is unchanged."""
         if self._is_deferred:
             self._open_segments()
-        if self._tail or (self._merges.running and self._merges.has_finished()):
+        if self.tail.latest or (self._merges.running and self._merges.has_finished()):
             failures: list[Rejection | str] = []
             tail, added = self._build_tail(failures)
-            self._snapshot, self._with_tail = self._successor(tail, added, failures), None
-            self._tail, self._replaced, self._matched, self._replaced_count = {}, {}, {}, 0
-            self._direct = DirectEvaluation()
+            self._snapshot, self.tail = self._successor(tail, added, failures), Tail()
             self.failures += failures
-        self.settled = None if self._merges.running or self.failures else self._snapshot
+        self.tail.settled = None if self._merges.running or self.failures else self._snapshot
         return self._snapshot
 
     def snapshot_for(self, texts: Sequence[bytes]) -> Snapshot:
@@ -181,15 +165,15 @@ class MemoryIndex:
 
         The first subscriptions are always indexed, so that a matcher which is loaded once never uses the oracle.
         """
-        if not self._tail or not self._snapshot.segments:
+        if not self.tail.latest or not self._snapshot.segments:
             return self.snapshot()
-        if self._with_tail is None:
-            self._direct.measure([new for new in self._tail.values() if new is not None])
-        if not self._direct.is_cheaper(texts):
+        if self.tail.snapshot is None:
+            self.tail.direct.measure(self.tail.subscriptions())
+        if not self.tail.direct.is_cheaper(texts):
             return self.snapshot()
-        if self._with_tail is None or self._merges.has_finished():
+        if self.tail.snapshot is None or self._merges.has_finished():
             return self._put_tail_into_effect()
-        return self._with_tail
+        return self.tail.snapshot
 
     @property
     def running_merges(self) -> list[BackgroundMerge]:
@@ -200,7 +184,7 @@ class MemoryIndex:
         """Index the tail, and wait until no merge is running or due."""
         self.snapshot()
         if self._merges.has_due_merges(self._snapshot.segments):  # loading plans none
-            self.settled, self._snapshot = None, self._successor((), [], self.failures)
+            self.tail.settled, self._snapshot = None, self._successor((), [], self.failures)
         while self._merges.running:
             self._merges.running[0].finish()
             self.snapshot()
@@ -210,25 +194,22 @@ class MemoryIndex:
         old = self._snapshot
         if any(isinstance(live.matcher, DeferredMatcher) for live in old.segments):
             self._snapshot = Snapshot(old.version, list(map(_open, old.segments)), old.absorbed, old.shards)
-        self._is_deferred, self._unindexed_policies = False, None
+        self._is_deferred, self.tail.policies = False, None
 
     def _put_tail_into_effect(self) -> Snapshot:
         """Delete the tail's ids from the segments, and return those together with the directly evaluated tail."""
         if self._is_deferred:
             self._open_segments()
         failures: list[Rejection | str] = []
-        tail = {id_: new for id_, new in self._tail.items() if new is not None}
-        direct = self._direct.segments(self.engine, tail.values())
-        version, masked = self._masked
-        changed = self._tail.keys() - masked if version == self._snapshot.version else self._tail.keys()
+        tail, changed = self.tail.subscriptions(), self.tail.undeleted_ids(self._snapshot.version)
+        direct = self.tail.direct.segments(self.engine, tail)
         if tail and not self._merges.has_finished():  # the merges are planned when this tail is indexed
             indexed = Snapshot(self._snapshot.version + 1, self._delete(changed), {})
         else:
             indexed = self._successor(changed, [], failures)
         with_tail = Snapshot(indexed.version, [*indexed.segments, *direct], {}) if tail else indexed
-        self._matched = {id(new): new for new in tail.values()}
-        self._snapshot, self._with_tail, self._masked = indexed, with_tail, (indexed.version, set(tail))
-        self._tail, self._replaced, self._replaced_count = {**tail}, {}, 0
+        self._snapshot = indexed
+        self.tail.take_effect(with_tail)
         self.failures += failures
         return with_tail
 
@@ -245,8 +226,8 @@ class MemoryIndex:
     def _build_tail(self, failures: list[Rejection | str]) -> tuple[dict[str, Subscription | None], list[LiveSegment]]:
         """Return the tail without its rejected versions, and its segments."""
         tail, options = (
-            dict(self._tail),
-            BuildOptions(lambda subscription: id(subscription) in self._matched, warn=failures.append),
+            dict(self.tail.latest),
+            BuildOptions(lambda subscription: id(subscription) in self.tail.matched, warn=failures.append),
         )
         earlier: dict[str, list[Subscription | None]] = {}
         while True:  # each rejection removes a version
@@ -255,7 +236,7 @@ class MemoryIndex:
                 return tail, open_segments(self.engine, segments)
             except BuildRejection as rejection:
                 for id_, error in rejection.errors.items():
-                    versions = earlier.setdefault(id_, list(self._replaced.get(id_, ())))
+                    versions = earlier.setdefault(id_, list(self.tail.replaced.get(id_, ())))
                     failures.append(Rejection(self._roll_back(tail, id_, versions), error))
 
     def _roll_back(
@@ -265,7 +246,7 @@ class MemoryIndex:
         rejected = [tail.pop(id_)]
         while earlier:
             version = earlier.pop()
-            if version is None or id(version) in self._matched or find_build_error(self.engine, version) is None:
+            if version is None or id(version) in self.tail.matched or find_build_error(self.engine, version) is None:
                 tail[id_] = version
                 break
             rejected.append(version)

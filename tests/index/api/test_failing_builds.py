@@ -10,7 +10,7 @@ from tests.support.failing_builds import fail_builds
 from tests.support.index.without_kernels import withhold_kernels
 from tocsin import Matcher, TocsinError
 from tocsin.index.updates import tail
-from tocsin.index.updates.memory import memory_index
+from tocsin.index.updates.memory import tail_changes
 from tocsin.index.updates.rebuilds.merge_policy import FACTOR
 
 BAD = {"bad": ""}
@@ -133,9 +133,9 @@ def test_a_failure_of_the_host_or_of_the_whole_engine_rejects_nothing(monkeypatc
 
 
 def test_replaced_versions_do_not_pile_up_without_matches(monkeypatch):
-    monkeypatch.setattr(memory_index, "REPLACED_LIMIT", 10)
+    monkeypatch.setattr(tail_changes, "REPLACED_LIMIT", 10)
     matcher = Matcher()
     for number in range(50):
         matcher.add("s", f"a = {number}")
-        assert len(matcher._index._replaced.get("s", ())) <= 11
+        assert len(matcher._index.tail.replaced.get("s", ())) <= 11
     assert ids(matcher, {"a": 49}) == ["s"]
