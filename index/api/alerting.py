@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import Any, cast
@@ -18,6 +17,7 @@ from tocsin.index.alerts.definitions import Definition, compile_policy
 from tocsin.index.alerts.firings import STATUSES, Firings, format_incident
 from tocsin.index.alerts.matching import KEY, ROLE, PolicyMatches, match_policies
 from tocsin.index.alerts.state import AlertState, Totals
+from tocsin.index.api.arguments import to_integer
 from tocsin.index.api.oracle_search import Outcome, Visit
 from tocsin.index.api.results import Alert, Incident, Match
 from tocsin.index.events.event_block import EventBlock
@@ -61,7 +61,7 @@ class MatcherAlerts:
     """
 
     def __init__(self, memory_bytes: int, grace: timedelta) -> None:
-        if not MIN_MEMORY_BYTES <= operator.index(memory_bytes) <= MAX_MEMORY_BYTES:
+        if not MIN_MEMORY_BYTES <= to_integer("alert_memory_bytes", memory_bytes) <= MAX_MEMORY_BYTES:
             raise TocsinError(
                 f"alert_memory_bytes must be from {MIN_MEMORY_BYTES:,} to {MAX_MEMORY_BYTES:,}; got {memory_bytes:,}"
             )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from tocsin.index.api import conversion
+from tocsin.index.api.arguments import wrong_type
 from tocsin.index.api.conversion import EventInput, JsonText
 from tocsin.index.api.oracle_search import Outcome, Visit
 from tocsin.index.api.results import Match
@@ -51,6 +52,8 @@ def to_texts(events: Iterable[EventInput] | Table) -> tuple[list[bytes], dict[in
     """Return the JSON of each event, and the errors of those that have none by position."""
     if isinstance(events, Mapping | JsonText):
         raise TypeError("expected an iterable of events; use match for a single event, or put it in a list")
+    if isinstance(events, int | float | None):
+        raise wrong_type("events", events, "an iterable or a table")
     if type(events) is list and set(map(type, events)) == {bytes}:
         return events.copy(), {}
     texts: list[bytes] = []
@@ -71,4 +74,6 @@ def report_errors(
     for position, problem in sorted(errors.items()):
         if on_error is None:
             raise ValidationError(problem.code, f"event {position}: {problem.message}", problem.path)
+        if not callable(on_error):
+            raise wrong_type("on_error", on_error, "a function of a position and an error")
         on_error(position, problem)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import operator
 import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -13,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from tocsin.index.api.arguments import to_integer
 from tocsin.index.api.python_values import ENCODING_ERRORS, locate_failure, normalise, to_json_value
 from tocsin.index.api.results import Explanation, Match, PredicateResult, Subscription
 from tocsin.index.api.tables import Table
@@ -132,7 +132,7 @@ def to_microseconds(time: datetime | None) -> int:
 
 def to_top(top: int | None) -> int:
     """Return a limit on the matches as an event block holds it, where 0 means all."""
-    if top is not None and not 1 <= operator.index(top) <= TOP_LIMIT:
+    if top is not None and not 1 <= to_integer("top", top) <= TOP_LIMIT:
         raise ValidationError("event.top", f"top must be from 1 to {TOP_LIMIT:,}, or None for all matches; got {top}")
     return int(top or 0)
 

@@ -17,6 +17,7 @@ import numpy as np
 
 from tocsin.index.api import conversion
 from tocsin.index.api.alerting import MatcherAlerts, find_incidents
+from tocsin.index.api.arguments import check_type
 from tocsin.index.api.batches import match_texts, report_errors, to_texts
 from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput
@@ -242,6 +243,7 @@ class Matcher(SearchableSet):
         [1, 0]
         """
         texts, errors = to_texts(events)
+        check_type("times", times, Iterable | None, "an iterable with one datetime per event")
         now = conversion.to_microseconds(None)
         micros = np.array([now] * len(texts) if times is None else [*map(conversion.to_microseconds, times)], np.int64)
         if len(micros) != len(texts):
@@ -268,6 +270,7 @@ class Matcher(SearchableSet):
 
         ``id`` and ``labels`` choose the subscription with this id, and those that have all of these labels.
         """
+        check_type("labels", labels or {}, Mapping, "a mapping of strings")
         with self._current_alerts():
             return find_incidents(self._alerts.state, id if id is None else conversion.check_id_type(id), labels)
 

@@ -13,6 +13,7 @@ import msgspec
 from tocsin.index.api import conversion
 from tocsin.index.api.alert_policy import AlertPolicy
 from tocsin.index.api.alerting import MatcherAlerts
+from tocsin.index.api.arguments import check_limits, check_type
 from tocsin.index.api.conversion import SubscriptionInput, SubscriptionInputs
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Subscription
@@ -40,6 +41,8 @@ class SubscriptionSet:
     """The part of `tocsin.Matcher` that holds subscriptions. Its lock guards the index and the alert state."""
 
     def __init__(self, engine: str, limits: Limits, alerts: MatcherAlerts) -> None:
+        check_type("engine", engine, str, "the name of an engine")
+        check_limits(limits)
         self._index = MemoryIndex(engine_named(engine))
         self._limits = limits
         self._analyser = analyser()
@@ -217,7 +220,8 @@ class SubscriptionSet:
         labels, prefix
             Return only subscriptions that have all of these labels, and whose id starts with this text.
         """
-        selection = Selection.of(to_utf8(conversion.check_id_type(after or "")), limit, labels, prefix)
+        check_type("after", after or "", str, "a subscription id")
+        selection = Selection.of(to_utf8(after or ""), limit, labels, prefix)
         with delay_fork():
             with self._lock:
                 if self._index.poll_kernels():

@@ -9,6 +9,7 @@ from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
+from numbers import Integral
 from typing import NamedTuple, Self
 from weakref import WeakKeyDictionary
 
@@ -40,6 +41,10 @@ class Selection(NamedTuple):
         """Check the arguments of a listing."""
         if not isinstance(prefix, str):
             raise TypeError(f"a prefix must be a str, not {type(prefix).__name__}; use str(prefix)")
+        if not isinstance(limit, Integral | None):
+            raise TypeError(f"limit must be an integer or None, not {type(limit).__name__}")
+        if labels and (isinstance(labels, str) or not isinstance(labels, Iterable)):
+            raise TypeError(f"labels must be a mapping of strings, not {type(labels).__name__}")
         if limit is not None and limit < 1:
             raise ValueError(f"limit must be at least 1, or None for all; got {limit}")
         lowest = to_utf8(prefix)
