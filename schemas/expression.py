@@ -298,9 +298,12 @@ class IsObject(_Node, frozen=True, tag="is_object"):
 
 
 class Compare(_Node, frozen=True, tag="compare"):
-    """True when some value of the attribute is in the relation to some value of ``other`` of the same type."""
+    """True when some value of the attribute is in the relation to some value of ``other`` of the same type.
 
-    traits: ClassVar[Traits] = Traits(Reads.VALUES, Evaluation.SIDE_INDEX, ("attribute", "other"), is_monotone=True)
+    Two integers beyond 64 bits are ordered and equated exactly, not by their digits or their doubles.
+    """
+
+    traits: ClassVar[Traits] = Traits(Reads.VALUES, Evaluation.SIDE_INDEX, ("attribute", "other"))
     attribute: Attribute
     relation: Relation
     other: Attribute

@@ -51,7 +51,7 @@ from tocsin.schemas.functions.structure import element_events, fields_at, items_
 from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_terms, leaf_values
 from tocsin.schemas.semantics.reference.oracle_keywords import keyword_names, text_words
-from tocsin.schemas.semantics.reference.oracle_leaves import are_related, expression_holds
+from tocsin.schemas.semantics.reference.oracle_leaves import expression_holds, related_values
 from tocsin.schemas.values import Value, value_key
 
 _PLACEHOLDER_ATTRIBUTE = "value"
@@ -123,7 +123,7 @@ def _of_record(leaf: RecordLeaf, event: Event) -> Evidence:
             return Evidence(values, found=_has([*dict.fromkeys(shown), *map(format_value, values)]))
         case Compare(_, relation, other):
             others = _values(event, other)
-            related = tuple(a for a in values if any(are_related(a, relation, b) for b in others))
+            related = tuple(related_values(values, relation, others))
             sides = (_has(list(map(format_value, side))) for side in (values, others))
             return Evidence(values, related, found=f"{next(sides)}; {format_attribute(other)} {next(sides)}")
         case Distinct(name, other):

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from decimal import Decimal
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any, TypeAlias, assert_never
 
@@ -52,6 +53,7 @@ from tocsin.schemas.functions.analysis import Analysis
 from tocsin.schemas.functions.derived import derived_values
 from tocsin.schemas.functions.geo import contains_point, points_at
 from tocsin.schemas.functions.instants import parse_instant
+from tocsin.schemas.functions.numerals import wide_integers
 from tocsin.schemas.functions.pairs import combine_values
 from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.functions.proximity import smallest_gap
@@ -183,6 +185,25 @@ def are_related(a: Value, relation: Relation, b: Value) -> bool:
     return bool(getattr(operator, relation)(a, b))
 
 
+def related_values(left: Sequence[Value], relation: Relation, right: Sequence[Value]) -> Iterator[Value]:
+    """Yield the values on the left that are in a relation with one on the right.
+
+    Between two integers beyond 64 bits, only the exact order counts. Their digits stand for them.
+    """
+    first = {} if relation in _TEXT_RELATIONS else wide_integers(left)
+    second = wide_integers(right) if first else {}
+    parts, other_parts = {*first, *first.values()}, {*second, *second.values()}
+    for a in left:
+        for b in right:
+            if a in parts and b in other_parts:
+                holds = a in first and b in second and getattr(operator, relation)(Decimal(a), Decimal(b))
+            else:
+                holds = are_related(a, relation, b)
+            if holds:
+                yield a
+                break
+
+
 def expression_holds(expression: Expression, event: Event) -> bool:
     """Return whether an expression inside a leaf is true. Validation keeps it shallow enough for recursion."""
     match expression:
@@ -206,8 +227,8 @@ def _record_holds(leaf: RecordLeaf, event: Event) -> bool:
         case IsObject(attribute):
             return any(isinstance(item, dict) for item in items_of(fields_at(event.document(), attribute)))
         case Compare(left, relation, right):
-            others = leaf_values(event, right)
-            return any(are_related(a, relation, b) for a, _ in leaf_values(event, left) for b, _ in others)
+            values, others = ([value for value, _ in leaf_values(event, side)] for side in (left, right))
+            return next(related_values(values, relation, others), None) is not None
         case Distinct(name, other):
             return are_distinct(fields_at(event.document(), name), fields_at(event.document(), other))
         case Near():

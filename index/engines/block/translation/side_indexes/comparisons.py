@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from decimal import Decimal
 from functools import partial
 from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.contract.arrays import Bools, Int32s, Int64s
 from tocsin.index.engines.block.translation.side_indexes.compared_formulas import ComparedFormulas, Comparison
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
 from tocsin.index.engines.block.translation.side_indexes.truths import Truths, on_candidates
@@ -23,9 +24,10 @@ from tocsin.index.primitives.text.needle_table import WINDOW, NeedleTable
 from tocsin.index.primitives.text.spans import KIND_BYTES
 from tocsin.index.primitives.text.substrings import NeedleScratch, search_needles
 from tocsin.schemas.expression import Relation
+from tocsin.schemas.functions.numerals import wide_integers
 from tocsin.schemas.semantics.logic.attribute_names import parse_derivation
-from tocsin.schemas.semantics.reference.oracle_leaves import are_related
-from tocsin.schemas.values import Value, value_key
+from tocsin.schemas.semantics.reference.oracle_leaves import related_values
+from tocsin.schemas.values import Value, ValueKey, value_key
 
 _TYPES = "bns"
 """The kinds of `tocsin.schemas.values.value_key`, in their order."""
@@ -49,6 +51,33 @@ class _Values(NamedTuple):
     event: Int64s
     type: Int64s
     rank: Int64s
+
+    def take(self, chosen: Bools) -> _Values:
+        return _Values(self.event[chosen], self.type[chosen], self.rank[chosen])
+
+
+class _WideIntegers:
+    """The integers beyond 64 bits that a block may have. Each is two values of one event: digits and a double."""
+
+    def __init__(self, doubles: dict[str, float], ranks: dict[ValueKey, int]) -> None:
+        ordered = sorted(doubles, key=Decimal)
+        own = [ranks[value_key(digits)] for digits in ordered]
+        self._double, self._place = np.full((2, len(ranks)), -1, np.int64)  # by the rank of the digits
+        self._double[own] = [ranks[value_key(doubles[digits])] for digits in ordered]
+        self._place[own] = np.arange(len(own))
+
+    def related(self, left: _Values, relation: Relation, right: _Values, events: int) -> Int64s:
+        """Like `_related`, but two such integers are compared by their exact order."""
+        (first, others_left), (second, others_right) = self._split(left), self._split(right)
+        pairs = (first, second), (others_left, right), (left, others_right)
+        return np.concatenate([_related(a, relation, b, events) for a, b in pairs])
+
+    def _split(self, values: _Values) -> tuple[_Values, _Values]:
+        """Return the integers, ranked among themselves, and the values that are no part of one."""
+        own, doubles = values.event << 32 | values.rank, values.event << 32 | self._double[values.rank]
+        is_digits = np.isin(doubles, own)
+        integers = values._replace(rank=self._place[values.rank]).take(is_digits)
+        return integers, values.take(~is_digits & ~np.isin(own, doubles[is_digits]))
 
 
 class ComparisonTests:
@@ -105,7 +134,7 @@ def _compare_few_values(block: EventBlock, comparisons: Sequence[Comparison], na
     return [
         row
         for left, relation, right, row in comparisons
-        if any(are_related(a, relation, b) for a in values[left] for b in values[right])
+        if next(related_values(values[left], relation, values[right]), None) is not None
     ]
 
 
@@ -127,15 +156,17 @@ class _ColumnTests:
             return
         block = with_fields(block, self._prefixes) if self._prefixes else block
         block = extend_block(block, self._derived) if self._derived else block
-        values = self._ranked(block)
+        values, ranks = self._ranked(block)
+        doubles = wide_integers([value for _, value in ranks])
+        related = _WideIntegers(doubles, ranks).related if doubles else _related
         for left, relation, right, row in self._comparisons:
             if relation in _ENDS:
                 truths.add(_containing(_texts(block, left), relation, _texts(block, right)), row)
             elif left in values and right in values:
-                truths.add(_related(values[left], relation, values[right], block.size), row)
+                truths.add(related(values[left], relation, values[right], block.size), row)
 
-    def _ranked(self, block: EventBlock) -> dict[str, _Values]:
-        """Return the values of each compared attribute that the block has, except NaN."""
+    def _ranked(self, block: EventBlock) -> tuple[dict[str, _Values], dict[ValueKey, int]]:
+        """Return the values of each compared attribute that the block has, except NaN, and the rank of each value."""
         places = {name: place for name, place in block.attribute_place.items() if name in self._names}
         terms = np.flatnonzero(np.isin(block.term_attribute, list(places.values()))).tolist()
         keys = {term: value_key(value) for term in terms if (value := block.values[term]) == value}
@@ -148,7 +179,7 @@ class _ColumnTests:
         event, term = block.entry_event[entries].astype(np.int64), block.term[entries]
         start = np.searchsorted(block.term_attribute[term], np.arange(len(block.attributes) + 1))
         slices = {name: slice(start[place], start[place + 1]) for name, place in places.items()}
-        return {name: _Values(event[own], kind[term[own]], rank[term[own]]) for name, own in slices.items()}
+        return {name: _Values(event[own], kind[term[own]], rank[term[own]]) for name, own in slices.items()}, ranks
 
 
 def _texts(block: EventBlock, name: str) -> dict[int, list[bytes]]:

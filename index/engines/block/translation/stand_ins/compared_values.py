@@ -19,6 +19,7 @@ from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND
 from tocsin.index.primitives.text.substrings import occurs
 from tocsin.schemas.expression import Relation
+from tocsin.schemas.functions.numerals import WIDE
 
 MAX_PAIRS = 64
 """If two attributes of an event have more pairs of values, the evaluator is faster, because it sorts them."""
@@ -113,6 +114,8 @@ def _compare_terms(tables, scratch, own, left, right, translated):  # type: igno
     if a == a_stop or b == b_stop or (keys[a] == TEXT_KIND) != (keys[b] == TEXT_KIND):  # NaN has no key
         return np.int64(0)
     if keys[a] != TEXT_KIND:
+        if _may_be_wide(scratch.spans, own[_LEFT], keys, a) and _may_be_wide(scratch.spans, own[_RIGHT], keys, b):
+            return np.int64(DECLINED)
         return np.int64(own[_LEFT_STEPS] | own[_RIGHT_STEPS] == 0 and _relates_others(keys, a, b, relation))
     a, a_stop = apply_steps(tables, scratch, np.int64(own[_LEFT_STEPS]), a + KIND_BYTES, a_stop, translated)
     if a_stop < 0:
@@ -122,6 +125,12 @@ def _compare_terms(tables, scratch, own, left, right, translated):  # type: igno
     b, b_stop = apply_steps(tables, scratch, np.int64(own[_RIGHT_STEPS]), b + KIND_BYTES, b_stop, translated)
     translated.size[KEY_BYTES] = used
     return b_stop if b_stop < 0 else np.int64(_relates_texts(keys, a, a_stop, b, b_stop, relation))
+
+
+@inlined
+def _may_be_wide(spans, attribute, keys, start):  # type: ignore[no-untyped-def]
+    """Return whether a term can be the double of an integer beyond 64 bits. The evaluator compares two of those."""
+    return spans[attribute, _COUNT] > 1 and keys[start] != BOOLEAN and abs(read_number(keys, start)[0]) >= WIDE
 
 
 @inlined
