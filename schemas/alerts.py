@@ -5,14 +5,21 @@ from __future__ import annotations
 import math
 import re
 import sys
+from collections.abc import Collection
 from decimal import Decimal
-from difflib import get_close_matches
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.limits import NO_LIMITS, Limits, describe_value, name_too_long_error, reserved_name_error
+from tocsin.schemas.limits import (
+    NO_LIMITS,
+    Limits,
+    correct_typo,
+    describe_value,
+    name_too_long_error,
+    reserved_name_error,
+)
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Value
 
 MAX_KEY_ATTRIBUTES: Final = 4
@@ -48,7 +55,8 @@ FOREVER: Final = 2**61
 _UNITS: Final = {"d": 86_400_000_000, "h": 3_600_000_000, "m": 60_000_000, "s": 1_000_000}
 _DURATION = re.compile("".join(rf"(?:([0-9]{{1,12}}){unit})?" for unit in "wdhms"))
 _DURATION_UNITS: Final = (7 * _UNITS["d"], *_UNITS.values())
-_CHANGE = re.compile(r"([+-]?)([0-9]{1,20}(?:\.[0-9]{1,20})?(?:[eE][+-]?[0-9]{1,3})?)(%?)")
+_CHANGE = re.compile(r"([+-]?)([0-9]{1,30}(?:\.[0-9]{1,20})?(?:[eE][+-]?[0-9]{1,3})?)(%?)")
+_TO_NUMBER = re.compile(r'to_number *\( *(?:([\w$@.-]+)|"((?:[^"\0]|"")+)"|`([^`\0]+)`) *\)', re.IGNORECASE)
 
 
 class LeastChange(NamedTuple):
@@ -87,8 +95,9 @@ class AlertPolicy(msgspec.Struct, frozen=True):
 
     @property
     def attributes(self) -> tuple[str, ...]:
-        """The attributes that it reads, apart from those of ``until``."""
-        return tuple(filter(None, (*self.per, self.distinct, self.changed, self.sum)))
+        """The attributes that it reads, apart from those of ``until``. For ``to_number(name)``, that is the name."""
+        operand = self.changed or self.sum
+        return tuple(filter(None, (*self.per, self.distinct, converted_attribute(operand) or operand)))
 
     @property
     def longest(self) -> int:
@@ -166,7 +175,7 @@ def parse_policy(fields: Any, limits: Limits = NO_LIMITS) -> AlertPolicy:
             raise _contradiction(name, f"{name} cannot be combined with {clashes[0]}; use a subscription for each")
     for name in options:
         if name in _NEEDS and options.keys().isdisjoint(_NEEDS[name]):
-            raise _contradiction(name, f"{name} needs {' or '.join(_NEEDS[name])}; add that, or remove {name}")
+            raise _contradiction(name, _describe_need(name, options))
     if "sum" in options and "within" not in options:
         raise _contradiction("sum", "sum needs within; add that, or remove sum")
     if options.keys().isdisjoint(_RULES):
@@ -208,10 +217,32 @@ def is_scoped_policy(stored: bytes) -> bool:
     return stored.endswith(_SCOPED)
 
 
+def converted_attribute(operand: str) -> str | None:
+    """Return the name in ``to_number(name)``, which ``changed`` and ``sum`` can have, or None for any other text.
+
+    Earlier releases read that text as a name. So an event that has an attribute of that name is not converted.
+    """
+    found = _TO_NUMBER.fullmatch(operand)
+    return None if found is None else found[1] or found[3] or found[2].replace('""', '"')
+
+
+def _describe_need(name: str, options: Collection[str]) -> str:
+    """Return the message for an option that lacks another. It proposes none that the given ones exclude."""
+    clashes = {
+        needed: given
+        for needed in _NEEDS[name]
+        for given in options
+        if needed in _EXCLUDES.get(given, ()) or given in _EXCLUDES.get(needed, ())
+    }
+    if possible := [needed for needed in _NEEDS[name] if needed not in clashes]:
+        return f"{name} needs {' or '.join(possible)}; add that, or remove {name}"
+    return f"{name} cannot be combined with {clashes[_NEEDS[name][0]]}; remove one of the two"
+
+
 def _parse_option(name: str, value: Any, limits: Limits) -> Any:
     if name not in _FIELDS:
-        near = get_close_matches(name[:40].lower(), _FIELDS, 1)
-        remedy = f"did you mean {near[0]}?" if near else f"expected one of: {', '.join(_FIELDS)}"
+        near = correct_typo(name, _FIELDS)
+        remedy = f"did you mean {near}?" if near else f"expected one of: {', '.join(_FIELDS)}"
         raise ValidationError(
             "subscription.unknown_member", f"an alert policy has no field {name!r:.40}; {remedy}", f"$.alert.{name:.40}"
         )

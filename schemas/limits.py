@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from difflib import get_close_matches
 from reprlib import Repr
 from typing import Annotated, Any, Final
 
@@ -14,6 +16,12 @@ from tocsin.schemas.values import INT64_MAX, INT64_MIN
 MAX_DEPTH: Final = 2_000
 MAX_LEAVES: Final = 2**15
 """The highest permitted values of ``limits.depth`` and ``limits.leaves``."""
+
+INTEGER_RANGE: Final = (
+    f"does not fit in 64 bits ({INT64_MIN} to {INT64_MAX}); for an amount or a bound, append .0 to make it a float; "
+    "only to test an id for equality, put it in quotes, because strings are ordered as text"
+)
+"""The problem of a long integer in a subscription, with the remedies."""
 
 _LIST_LENGTH: Final = 20_000
 
@@ -111,13 +119,19 @@ def reserved_name_error(name: str, path: str) -> ValidationError:
 
 def integer_range_error(value: int, path: str) -> ValidationError:
     """Return the error for an integer outside the signed 64-bit range."""
-    return ValidationError(
-        "value.integer_range",
-        f"the integer {format_number(value)} does not fit in 64 bits ({INT64_MIN} to {INT64_MAX}); write it as a "
-        "string or as "
-        "a float",
-        path,
-    )
+    return ValidationError("value.integer_range", f"the integer {format_number(value)} {INTEGER_RANGE}", path)
+
+
+def correct_typo(word: str, known: Collection[str]) -> str | None:
+    """Return the known word that this one misspells, if any. One that is merely similar means something else.
+
+    For example, ``min`` is not ``minute``, and ``min_change`` is not ``on_change``.
+    """
+    word = word[:40].lower()
+    candidates = [other for other in known if other[:1] == word[:1]]
+    cutoff = 0.75 if len(word) == 4 else 0.8  # one wrong letter of four
+    swapped = (other for other in known if sorted(other) == sorted(word))
+    return next(iter(get_close_matches(word, candidates, 1, cutoff)), None) or next(swapped, None)
 
 
 def format_number(value: int | float) -> str:

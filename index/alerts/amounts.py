@@ -3,41 +3,31 @@
 from __future__ import annotations
 
 import math
-import re
-import sys
 from decimal import Decimal
 
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.alerts.keys import Values
 from tocsin.index.alerts.layout import AMOUNT_BASE, AMOUNT_WORDS
-from tocsin.index.events.event_block import EventBlock
+from tocsin.index.alerts.operands import Operands
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.schemas.alerts import AMOUNT_PLACES, MAX_AMOUNT
-from tocsin.schemas.values import INT64_MAX
 
 _MILLION, _MAX_SHORT = 10**6, 1e9
 """Amounts below this with up to six decimal places are converted in bulk. Having 15 digits, no two share a double."""
 
-_WIDE_INTEGER = re.compile(rb'"([1-9][0-9]+)",([0-9][0-9.e+]*)')
-"""The JSON values of an integer beyond 64 bits: its digits, and the nearest double."""
 
-
-def amount_data(block: EventBlock, values: Values) -> tuple[ByteRows, npt.NDArray[np.bool_]]:
+def amount_data(operands: Operands) -> tuple[ByteRows, npt.NDArray[np.bool_]]:
     """Return each set's amount, and whether the set is one positive number."""
-    words = np.zeros((len(values.terms) + len(values.others), AMOUNT_WORDS), "<i8")
-    doubles = block.numbers.double[values.terms]
+    doubles = operands.numbers.double
+    words = np.zeros((len(doubles), AMOUNT_WORDS), "<i8")
     is_amount = (doubles > 0) & (doubles < math.inf)
     millionths = np.rint(np.where(is_amount & (doubles < _MAX_SHORT), doubles, 0) * _MILLION)
     whole, fraction = np.divmod(millionths.astype(np.int64), _MILLION)
-    words[: len(doubles), 1], words[: len(doubles), 2] = whole, fraction * (AMOUNT_BASE // _MILLION)
+    words[:, 1], words[:, 2] = whole, fraction * (AMOUNT_BASE // _MILLION)
     if others := np.flatnonzero(is_amount & (millionths / _MILLION != doubles)).tolist():
-        words[others] = list(map(_to_words, values.singles.pick(others)))
-    for place, texts in enumerate(values.others, len(doubles)):
-        wide = _WIDE_INTEGER.fullmatch(b",".join(texts))
-        if wide and INT64_MAX < min(float(wide[1]), sys.float_info.max) == float(wide[2]):
-            words[place] = _to_words(wide[1])
+        # Of an integer beyond 64 bits, the digits come first.
+        words[others] = [_to_words(text.partition(b",")[0].strip(b'"')) for text in operands.texts.pick(others)]
     data = ByteRows(words.view(np.uint8).ravel(), 8 * AMOUNT_WORDS * np.arange(len(words) + 1))
     return data, words.max(axis=1) > 0
 

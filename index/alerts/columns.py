@@ -27,7 +27,7 @@ ROLES = 6
 MATCHED, UNTIL, OBSERVED, EXPECTED, IGNORED, INCOMPLETE = range(ROLES)
 """The roles of a group: the event matches the members' filters, or their ``until`` and scope; it has the key, and so
 ends the runs that it does not match; or the members expect the key. An ``OBSERVED`` group has size 1, but no members.
-An ``INCOMPLETE`` group is only counted: its match lacks the key or amount of sums, or a number for ``by``.
+An ``INCOMPLETE`` group is only counted: its match lacks the key or amount of sums, or a number for ``changed``.
 """
 
 MEMBER_COLUMNS = 2

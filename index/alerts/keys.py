@@ -11,13 +11,11 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.alerts.batch import empty_rows
-from tocsin.index.alerts.blake2 import digest_rows
 from tocsin.index.alerts.definitions import attribute_mask
 from tocsin.index.alerts.value_texts import ABSENT, MAX_DIGITS, SEVERAL, combine_masks, find_values, write_texts
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.primitives.columns.joined_rows import Column, Lookup, join
-from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import bytes_value, value_bytes
 from tocsin.schemas.alerts import MAX_KEY_BYTES
 from tocsin.schemas.values import Value
@@ -113,33 +111,13 @@ def format_key(key: Mapping[str, Iterable[Value]]) -> bytes:
     return _key_text((name, _sorted_texts(map(value_bytes, values))) for name, values in key.items())
 
 
+def format_values(values: Iterable[Value]) -> bytes:
+    """Return the row that `Values.texts` has for a set."""
+    return b",".join(_sorted_texts(map(value_bytes, values)))
+
+
 def _key_text(attributes: Iterable[tuple[str, Sequence[bytes]]]) -> bytes:
     return b"{%b}" % b",".join([b"%b:[%b]" % (_encode(name), b",".join(texts)) for name, texts in attributes])
-
-
-def distinct_data(values: Values) -> ByteRows:
-    """Return the digests of each set's values."""
-    others = ByteRows.of([text for texts in values.others for text in texts])
-    digests = digest_rows(ByteRows.concatenate([values.singles, others]), 1)
-    counts = np.concatenate([np.ones(len(values.singles), np.int64), [*map(len, values.others)]]).astype(np.int64)
-    return ByteRows(digests.astype("<i8").view(np.uint8).ravel(), 8 * starts_of(counts, len(counts)))
-
-
-def changed_data(block: EventBlock, values: Values, has_by: bool) -> tuple[ByteRows, npt.NDArray[np.bool_]]:
-    """Return each set's word, double and bounded JSON, and whether it is one finite number.
-
-    The word is a digest of the set. With ``by``, it is the remainder of `tocsin.index.primitives.columns.numbers`
-    instead.
-    """
-    texts = join_keys([values], len(values.codes)).table
-    heads = np.zeros(len(texts), [("word", "<i8"), ("number", "<f8")])
-    heads["number"] = math.nan
-    heads["number"][: len(values.terms)] = block.numbers.double[values.terms]
-    if has_by:
-        heads["word"][: len(values.terms)] = block.numbers.remainder[values.terms]
-    else:
-        heads["word"] = digest_rows(texts, 1)[:, 0]
-    return join(fixed_rows(heads), bounded_keys(texts, shorten_keys(texts))), np.isfinite(heads["number"])
 
 
 def present_masks(block: EventBlock) -> Int64s:

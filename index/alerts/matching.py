@@ -11,15 +11,8 @@ import numpy.typing as npt
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts.amounts import amount_data
 from tocsin.index.alerts.batch import empty_rows
-from tocsin.index.alerts.keys import (
-    Values,
-    changed_data,
-    distinct_data,
-    join_keys,
-    present_masks,
-    read_key,
-    read_values,
-)
+from tocsin.index.alerts.keys import Values, join_keys, present_masks, read_key, read_values
+from tocsin.index.alerts.operands import Operands, changed_data, distinct_data, read_operands
 from tocsin.index.alerts.policy_index import PolicyIndex
 from tocsin.index.alerts.runs import run_bounds
 from tocsin.index.contract.engine import TooManyMatches
@@ -146,26 +139,27 @@ class _Grouping:
     def _with_data(self, groups: Int64s, shape: KeyShape) -> Int64s:
         """Add what ``distinct`` or ``changed`` reads, and drop the groups of events that lack the attribute.
 
-        Those in which it is of no use to ``by`` are marked.
+        Those in which it is of no use to ``by`` or ``to_number`` are marked.
         """
-        if not (name := shape.distinct or shape.changed):
-            return groups
-        values = self._read(name, groups)
         if shape.distinct:
-            groups[DATA] = self._data.add(Lookup(distinct_data(values), values.codes))
-        else:
-            data, is_number = changed_data(self._block, values, shape.has_by)
-            groups[DATA] = self._data.add(Lookup(data, values.codes))
-            if shape.has_by and not is_number.all():
-                _mark_incomplete(groups, ~is_number[values.codes])
-        return groups.compress(values.is_present, axis=1)
+            values = self._read(shape.distinct, groups)
+            groups[DATA] = self._data.add(Lookup(distinct_data(self._block, values), values.codes))
+            return groups.compress(values.is_present, axis=1)
+        if not shape.changed:
+            return groups
+        operands = self._read_operands(shape.changed, groups)
+        data, is_usable = changed_data(shape.changed, operands, shape.has_by)
+        groups[DATA] = self._data.add(Lookup(data, operands.codes))
+        if not is_usable.all():
+            _mark_incomplete(groups, ~is_usable[operands.codes])
+        return groups.compress(operands.is_present, axis=1)
 
     def _with_amounts(self, groups: Int64s, shape: KeyShape) -> Int64s:
         """Add what ``sum`` reads, and mark the groups of events without an amount."""
-        values = self._read(shape.sum, groups)
-        data, is_amount = amount_data(self._block, values)
-        groups[DATA] = self._data.add(Lookup(data, values.codes))
-        _mark_incomplete(groups, ~is_amount[values.codes])
+        operands = self._read_operands(shape.sum, groups)
+        data, is_amount = amount_data(operands)
+        groups[DATA] = self._data.add(Lookup(data, operands.codes))
+        _mark_incomplete(groups, ~is_amount[operands.codes])
         return groups
 
     def _with_keys(self, per: tuple[str, ...], parts: list[tuple[Int64s, KeyShape | None]]) -> Int64s:
@@ -199,9 +193,19 @@ class _Grouping:
 
     def _read(self, name: str, groups: Int64s) -> Values:
         values = read_values(self._block, name, groups[ROW])
-        if values.others and len(lacking := groups[ROW, ~values.is_present & (groups[ROLE] == col.MATCHED)]):
-            self._absent[name] = int(lacking[0])
+        if values.others:
+            self._note_absent(values, groups)
         return values
+
+    def _read_operands(self, operand: str, groups: Int64s) -> Operands:
+        operands = read_operands(self._block, operand, groups[ROW])
+        if not operands.is_present.all():
+            self._note_absent(operands, groups)
+        return operands
+
+    def _note_absent(self, read: Values | Operands, groups: Int64s) -> None:
+        if len(lacking := groups[ROW, ~read.is_present & (groups[ROLE] == col.MATCHED)]):
+            self._absent[read.name] = int(lacking[0])
 
 
 class _Texts:

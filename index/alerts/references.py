@@ -16,7 +16,7 @@ _ROUNDING = 2.0**-53
 
 @kernel
 def has_changed(groups, group, entry, tables):  # type: ignore[no-untyped-def]
-    """Compare a match with the reference. Both begin as `tocsin.index.alerts.keys.changed_data` writes them."""
+    """Compare a match with the reference. Both begin as `tocsin.index.alerts.operands.changed_data` writes them."""
     rules, slot, start = tables.rules, tables.entries[entry, at.SLOT], groups.data_offsets[group]
     if not is_blob_empty(entry, tables):
         stored = 8 * (tables.entries[entry, at.BLOB] + BLOB_HEADER + 1)
@@ -26,16 +26,19 @@ def has_changed(groups, group, entry, tables):  # type: ignore[no-untyped-def]
         new, old = _to_double(read_word(groups.data, start + 8)), _to_double(read_word(tables.arena_bytes, stored + 8))
         move = (new - old) + (new_word - old_word)
         if not (move > 0 and rules[slot, at.DIRECTION] < 0) and not (move < 0 and rules[slot, at.DIRECTION] > 0):
-            least = _to_double(rules[slot, at.AMOUNT]) * (abs(old) / 100 if rules[slot, at.IS_PERCENTAGE] else 1.0)
-            return move != 0 and abs(move) + (_error_of(new) + _error_of(old)) >= least * (1 - 6 * _ROUNDING)
+            unit = abs(old + old_word) / 100 if rules[slot, at.IS_PERCENTAGE] else 1.0
+            least = _to_double(rules[slot, at.AMOUNT]) * unit
+            error = _error_of(new, new_word) + _error_of(old, old_word)
+            return move != 0 and abs(move) + error >= least * (1 - 6 * _ROUNDING)
     store_text(groups.data, groups.data_offsets, group, False, entry, tables)
     return False
 
 
 @inlined
-def _error_of(double):  # type: ignore[no-untyped-def]
-    """Return how far a double can be from the decimal number that it stands for. Integers of 64 bits are exact."""
-    return 0.0 if double == np.floor(double) and abs(double) <= 2.0**63 else _ROUNDING * abs(double)
+def _error_of(double, remainder):  # type: ignore[no-untyped-def]
+    """Return how far a number can be from the decimal that it stands for. Integers are exact."""
+    is_integer = remainder != 0 or (double == np.floor(double) and abs(double) <= 2.0**63)
+    return 0.0 if is_integer else _ROUNDING * abs(double)
 
 
 @inlined

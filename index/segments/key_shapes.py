@@ -9,7 +9,7 @@ import numpy.typing as npt
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.distinct_rows import sorted_distinct
-from tocsin.schemas.alerts import AlertPolicy, decode_policy, is_scoped_policy
+from tocsin.schemas.alerts import AlertPolicy, converted_attribute, decode_policy, is_scoped_policy
 
 
 class KeyShape(NamedTuple):
@@ -61,4 +61,5 @@ class KeyShapes(NamedTuple):
     def attributes(self) -> frozenset[str]:
         """The attributes that any of the policies reads."""
         names = (name for shape in self.shapes for name in (*shape.per, shape.distinct, shape.changed, shape.sum))
-        return frozenset(filter(None, names))
+        converted = (converted_attribute(shape.changed or shape.sum) for shape in self.shapes)
+        return frozenset(filter(None, (*names, *converted)))

@@ -6,11 +6,12 @@ import re
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from tocsin.schemas.alerts import AlertPolicy
-from tocsin.schemas.expression import And, Exists, Expression, In, Leaf, Not, Or
+from tocsin.schemas.alerts import AlertPolicy, converted_attribute
+from tocsin.schemas.expression import And, Compare, Derive, Exists, Expression, In, Leaf, Not, Or, Range
+from tocsin.schemas.functions.derived import FUNCTIONS
 from tocsin.schemas.functions.instants import to_datetime
 from tocsin.schemas.functions.structure import fields_at, items_of
-from tocsin.schemas.predicates import iterate_leaves, names_of
+from tocsin.schemas.predicates import chains_of, inputs_of, iterate_leaves, names_of
 from tocsin.schemas.records import Event
 from tocsin.schemas.traits import Reads
 from tocsin.schemas.validation.likely_mistakes import describe_position
@@ -19,8 +20,8 @@ _NO_ATTRIBUTE: Final = re.compile(r"\w\(.*\)\Z|(?:\A|\.)\*\Z|\A\$(?!key\Z|topic\
 """A function call, a wildcard, or a name with ``$`` that is none of a record's."""
 
 _AS_NUMBERS: Final = (
-    'send numbers as numbers, not as text; for the decimals of Kafka Connect, set events.format to "connect_json" '
-    "and leave decimal.handling.mode at its default"
+    'for numbers that are sent as text, write "to_number({})" in the option {}; for the decimals of Kafka Connect, '
+    'set events.format to "connect_json"'
 )
 
 
@@ -30,6 +31,12 @@ def find_policy_mistakes(policy: AlertPolicy, expression: Expression, until: Exp
     for name in policy.attributes:
         if message := describe_name(name, tested):
             yield message
+    if until is not None and (converted := _converted(expression) - _converted(until)):
+        for name in sorted(converted & _read_as_numbers(until)):
+            yield (
+                f"the filter converts {name!r:.80} with to_number, but until does not, so a number that is sent as "
+                "text does not end a run as intended; use to_number in until too"
+            )
     leaves = list(_outer_leaves(expression))
     if policy.on_change and len(leaves) > 1:
         covered = {*policy.per, *(() if until is None else _attributes(until))}
@@ -60,29 +67,30 @@ def describe_late_events(count: int, newest: int, has_window: bool = False) -> s
 
 
 def describe_ignored_events(count: int, policy: AlertPolicy | None = None) -> str:
-    """Return the warning about matches that a sum or ``by`` has left out. Without the policy, it covers both."""
+    """Return the warning about matches that ``sum`` or ``changed`` has left out. Without the policy, it covers both."""
     matches = f"{count:,} match{'' if count == 1 else 'es'}"
-    if policy is not None and policy.changed:
+    if policy is None:
         return (
-            f"the option by ignored {matches} in which {policy.changed!r:.80} is not exactly one number; {_AS_NUMBERS}"
+            f"the policy ignored {matches}, because by needs exactly one number, and a sum a positive one and the key "
+            f"in per; {_AS_NUMBERS.format('NAME', 'changed or sum')}"
         )
-    if policy is not None:
-        return (
-            f"a sum ignored {matches} without the key in per or without exactly one positive number; send amounts as "
-            "numbers, not as text, and exclude refunds and keyless events in the filter"
-        )
+    if policy.changed:
+        problem = f"in which {policy.changed!r:.80} is not exactly one number"
+        return f"the option {'by' if policy.by else 'changed'} ignored {matches} {problem}; {_remedy_for_text(policy)}"
     return (
-        f"the policy ignored {matches}, because by needs exactly one number, and a sum a positive one and the key in "
-        f"per; {_AS_NUMBERS}"
+        f"a sum ignored {matches} without the key in per or without exactly one positive number; exclude refunds and "
+        f"keyless events in the filter; {_remedy_for_text(policy)}"
     )
 
 
-def describe_text_amount(name: str, event: Event) -> str | None:
-    """Return a warning if an attribute that ``by`` or a sum reads is text in an event."""
+def describe_text_amount(policy: AlertPolicy, event: Event) -> str | None:
+    """Return a warning if the attribute that ``by`` or a sum reads is text in an event."""
+    name = policy.changed or policy.sum
     values = event.attributes.get(name, ())
     if not values or not all(isinstance(value, str) for value in values):
         return None
-    return f"the alert policy needs a number in {name!r:.80}, so it ignores the text {values[0]!r:.40}; {_AS_NUMBERS}"
+    problem = f"the alert policy needs a number in {name!r:.80}, so it ignores the text {values[0]!r:.40}"
+    return f"{problem}; {_remedy_for_text(policy)}"
 
 
 def describe_several_keys(name: str, event: Event) -> str | None:
@@ -119,8 +127,8 @@ def describe_name(name: str, known: Collection[str]) -> str | None:
     opening = f"the alert policy reads {name!r:.80} as the name of"
     if _NO_ATTRIBUTE.search(name):
         return (
-            f"{opening} a field; it takes no functions or wildcards, and a record's own attributes are $key, $topic "
-            "and $headers.NAME"
+            f"{opening} a field; it takes no functions or wildcards, except to_number(NAME) in changed and sum, and a "
+            "record's own attributes are $key, $topic and $headers.NAME"
         )
     if name in known:
         return None
@@ -131,6 +139,41 @@ def describe_name(name: str, known: Collection[str]) -> str | None:
     if fields := sorted(other for other in known if other.startswith(f"{name}.")):
         return describe_object(name, fields[0])
     return describe_position(name)
+
+
+def _remedy_for_text(policy: AlertPolicy) -> str:
+    operand = policy.changed or policy.sum
+    if converted_attribute(operand):
+        return "to_number reads only digits with a sign, a decimal point and an exponent"
+    name = operand if converted_attribute(f"to_number({operand})") == operand else f"`{operand}`"
+    return _AS_NUMBERS.format(f"{name:.80}", "changed" if policy.changed else "sum")
+
+
+def _converted(expression: Expression) -> set[str]:
+    """Return the attributes to which a filter applies ``to_number`` directly."""
+    return {name for _, name, call in _reads(expression) if call is not None and call.function == "to_number"}
+
+
+def _read_as_numbers(expression: Expression) -> set[str]:
+    """Return the attributes that a filter orders, calculates with, or compares with a number."""
+
+    def needs_number(leaf: Leaf) -> bool:
+        if isinstance(leaf, Compare):
+            return leaf.relation in ("lt", "le", "gt", "ge")
+        return isinstance(leaf, Range) or any(type(value) in (int, float) for value in getattr(leaf, "values", ()))
+
+    return {
+        name
+        for leaf, name, call in _reads(expression)
+        if (needs_number(leaf) if call is None else FUNCTIONS[call.function].takes is float)
+    }
+
+
+def _reads(expression: Expression) -> Iterator[tuple[Leaf, str, Derive | None]]:
+    """Yield each name that a leaf reads, with the innermost function around it."""
+    for leaf in iterate_leaves(expression):
+        for attribute in inputs_of(leaf).values():
+            yield from ((leaf, name, calls[-1] if calls else None) for name, calls in chains_of(attribute))
 
 
 def _compares(leaf: Leaf) -> bool:

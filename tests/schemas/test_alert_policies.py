@@ -132,7 +132,7 @@ def test_a_paused_subscription_survives_json():
         ({"by": 5, "cooldown": "1m"}, "alert.combination", "by needs changed"),
         *(({"changed": "v", "by": by}, "alert.option", "other than 0") for by in (0, "0%", "5 %", True, "1e999", [])),
         ({"changed": "v", "silence": "1m"}, "alert.combination", "combined with silence"),
-        ({"expect": True, "cooldown": "1m"}, "alert.combination", "expect needs silence"),
+        ({"expect": True}, "alert.combination", "expect needs silence"),
         ({"silence": "1m", "expect": True, "per": "k"}, "alert.combination", "list the keys"),
         ({"silence": "1m", "expect": [{"k": 1}]}, "alert.combination", "use true"),
         *(
@@ -171,7 +171,7 @@ def test_a_paused_subscription_survives_json():
         ({"on_change": True}, "alert.combination", "on_change needs per"),
         ({"on_change": "yes", "per": ["a"]}, "alert.option", "true or false"),
         ({"for": "1m", "cooldown": "1m"}, "alert.combination", "for needs on_change"),
-        ({"resolved": True, "cooldown": "1m"}, "alert.combination", "needs on_change or silence"),
+        ({"resolved": True}, "alert.combination", "needs on_change or silence"),
         ({"on_change": True, "per": ["a"], "count": 2, "within": "1m"}, "alert.combination", "combined with count"),
         ({"silence": "1m", "cooldown": "1m"}, "alert.combination", "combined with cooldown"),
     ],

@@ -15,8 +15,9 @@ import numpy as np
 
 from tocsin.index.alerts.columns import GROUP_COLUMNS
 from tocsin.index.alerts.definitions import Definition
-from tocsin.index.alerts.keys import changed_data, present_masks, read_values
+from tocsin.index.alerts.keys import present_masks
 from tocsin.index.alerts.members import MemberTable, pack_members
+from tocsin.index.alerts.operands import changed_data, read_operands
 from tocsin.index.alerts.ordering import find_strays, keep_key_order
 from tocsin.index.alerts.state import AlertState
 from tocsin.index.api.event_decoder import EventDecoder
@@ -213,7 +214,7 @@ def _compare_long_fields() -> None:
 def _apply_policies() -> None:
     """Call the kernels of policies without an engine, on arrays of the types that its matches give."""
     state, block, rows = AlertState(), EventBlock.from_events([Event({"a": ("x",)})]), np.zeros(1, np.int64)
-    changed_data(block, read_values(block, "a", rows), has_by=False)
+    changed_data("a", read_operands(block, "a", rows), has_by=False)
     present_masks(block)
     times = np.array([1, 0], np.int64)
     keep_key_order(times, find_strays(times), times)

@@ -11,9 +11,10 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import Literal, NamedTuple
 
-from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, AlertPolicy, LeastChange
+from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, AlertPolicy, LeastChange, converted_attribute
 from tocsin.schemas.codecs.wire_expression import scope_digest
 from tocsin.schemas.codecs.wire_subscription import until_subscription
+from tocsin.schemas.functions.numerals import as_written, single_number, to_numbers, wide_integers
 from tocsin.schemas.records import AlertStatus, Event, Subscription
 from tocsin.schemas.semantics.reference.oracle import in_scope, match_subscription
 from tocsin.schemas.semantics.reference.oracle_sums import UNIT, add_amount, read_amount
@@ -209,7 +210,7 @@ class AlertOracle:
         return self._subscribers[id_].late
 
     def ignored_events(self, id_: str) -> int:
-        """Return how many matches a sum or ``by`` has ignored because they lack the key or a usable number."""
+        """Return how many matches a policy has ignored because they lack the key or a usable number."""
         return self._subscribers[id_].ignored
 
     def warnings(self, id_: str) -> list[str]:
@@ -232,9 +233,9 @@ class AlertOracle:
                 yield OracleAlert(subscription.id, "resolved", key, 0, origin)
             return
         read = policy.distinct or policy.changed or policy.sum
-        values = event.attributes.get(read, ()) if read else ()
-        lacks_amount = policy.sum and not (all(key) and read_amount(values))
-        if lacks_amount or (policy.by and values and not _is_one_number(values)):
+        values = _read_values(policy, event)
+        lacks_amount = policy.sum and not (all(key) and read_amount(values or ()))
+        if lacks_amount or values is None or (policy.by and values and single_number(values) is None):
             own.ignored += 1
             return
         if read and not values:
@@ -331,8 +332,16 @@ def _is_valid(subscription: Subscription, time: int | None) -> bool:
     return (start is None or start <= time) and (end is None or time <= end)
 
 
-def _is_one_number(values: tuple[Value, ...]) -> bool:
-    return len(values) == 1 and not isinstance(values[0], str | bool) and math.isfinite(values[0])
+def _read_values(policy: AlertPolicy, event: Event) -> tuple[Value, ...] | None:
+    """Return what ``distinct``, ``changed`` or ``sum`` reads, or None if ``to_number`` can convert no value."""
+    if policy.distinct:
+        values = event.attributes.get(policy.distinct, ())
+        doubles = set(wide_integers(values).values())  # such an integer counts once, by its digits
+        return tuple(value for value in values if value not in doubles)
+    operand = policy.changed or policy.sum
+    if operand not in event.attributes and (name := converted_attribute(operand)) and name in event.attributes:
+        return to_numbers(event.attributes[name]) or None
+    return event.attributes.get(operand, ()) if operand else ()
 
 
 def _is_due(policy: AlertPolicy, entry: _Entry, values: tuple[Value, ...], time: int) -> bool:
@@ -344,7 +353,7 @@ def _is_due(policy: AlertPolicy, entry: _Entry, values: tuple[Value, ...], time:
         return len(entry.window) >= policy.count
     if policy.sum:
         entry.amounts = add_amount(entry.amounts, time, read_amount(values), policy.within)
-        return sum(entry.amounts.values()) * UNIT > _decimal(policy.over)
+        return sum(entry.amounts.values()) * UNIT > as_written(policy.over)
     if policy.on_change:
         if entry.run_start is None:
             entry.run_start, entry.run_has_notified = time, False
@@ -359,18 +368,15 @@ def _has_changed(least: LeastChange | None, entry: _Entry, values: tuple[Value, 
         entry.reference = values
     if least is None:
         return value_set(values) != value_set(entry.reference)
-    reference = _decimal(entry.reference[0])
-    move = _decimal(values[0]) - reference
+    old, new = single_number(entry.reference), single_number(values)
+    assert old is not None
+    assert new is not None
+    reference = as_written(old)
+    move = as_written(new) - reference
     if move * least.direction < 0:
         entry.reference = values
         return False
-    return move != 0 and abs(move) >= _decimal(least.amount) * (abs(reference) / 100 if least.is_percentage else 1)
-
-
-def _decimal(number: Value) -> Fraction:
-    """Return a number as people write it, so that 0.3 is 0.1 more than 0.2."""
-    exact = Fraction(number)
-    return exact if exact.denominator == 1 and abs(exact) <= 2**63 else Fraction(repr(float(number)))
+    return move != 0 and abs(move) >= as_written(least.amount) * (abs(reference) / 100 if least.is_percentage else 1)
 
 
 def _cools_down(policy: AlertPolicy, entry: _Entry, time: int) -> bool:

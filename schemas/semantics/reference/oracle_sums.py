@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import math
-import sys
 from decimal import Decimal
 from fractions import Fraction
 
 from tocsin.schemas.alerts import AMOUNT_PLACES, MAX_AMOUNT, MAX_SUM_TIMES, SUM_INTERVALS
+from tocsin.schemas.functions.numerals import single_number
 from tocsin.schemas.values import INT64_MAX, Value
 
 UNIT = Fraction(1, 10**AMOUNT_PLACES)
@@ -16,9 +16,7 @@ UNIT = Fraction(1, 10**AMOUNT_PLACES)
 
 def read_amount(values: tuple[Value, ...]) -> int:
     """Return the units that an attribute's values add to a sum, or 0 if they are not one positive number."""
-    if _is_wide_integer(values):
-        return _to_units(Decimal(next(value for value in values if isinstance(value, str))))
-    if len(values) != 1 or isinstance(number := values[0], str | bool) or not 0 < number < math.inf:
+    if (number := single_number(values)) is None or number <= 0:
         return 0
     return _to_units(Decimal(number) if number == int(number) <= INT64_MAX else Decimal(repr(number)))
 
@@ -38,10 +36,3 @@ def add_amount(window: dict[int, int], time: int, amount: int, within: int) -> d
 
 def _to_units(written: Decimal) -> int:
     return math.ceil(Fraction(min(written, Decimal(MAX_AMOUNT))) / UNIT)
-
-
-def _is_wide_integer(values: tuple[Value, ...]) -> bool:
-    """Return whether the values are a positive integer beyond 64 bits: its digits, and the nearest double."""
-    digits = next((value for value in values if isinstance(value, str) and value.isascii() and value.isdigit()), "0")
-    nearest = min(float(digits), sys.float_info.max)
-    return nearest > INT64_MAX and set(values) == {digits, nearest} and digits[0] != "0"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import partial
 from time import monotonic
 
 import msgspec
@@ -90,11 +91,11 @@ def find_misread_matches(subscription: Subscription, matches: Sequence[Event]) -
     """Yield the attributes of ``per`` that have several values in a match, and a policy's amount if it is text."""
     if (policy := subscription.alert) is None:
         return
-    checks = [(name, describe_several_keys) for name in policy.per]
+    checks = [(name, partial(describe_several_keys, name)) for name in policy.per]
     if amount := policy.changed if policy.by else policy.sum:
-        checks.append((amount, describe_text_amount))
+        checks.append((amount, partial(describe_text_amount, policy)))
     for name, describe in checks:
-        if messages := [message for event in matches if (message := describe(name, event))]:
+        if messages := [message for event in matches if (message := describe(event))]:
             yield AttributeProblem(name, "misread", len(messages), messages[0])
 
 

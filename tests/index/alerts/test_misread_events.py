@@ -43,7 +43,7 @@ def problems_of(policy, events):
 @pytest.mark.parametrize(
     ("policy", "fields", "words"),
     [
-        (CHANGE, {"price": "10.50"}, "as numbers, not as text"),
+        (CHANGE, {"price": "10.50"}, 'write "to_number(price)" in the option changed'),
         (COOLDOWN, {"m": [{"host": "a"}, {"host": "b"}]}, "several values of 'm.host'"),
     ],
 )
