@@ -40,7 +40,7 @@ def divide(a: Number, b: Number) -> Number:
         return a / b
     if abs(a) <= _EXACT and abs(b) <= _EXACT and abs(result := a / b) < _EXACT:
         return int(result) if result.is_integer() else result
-    return _nearest(Fraction(a) / Fraction(b))
+    return nearest(Fraction(a) / Fraction(b))
 
 
 def mod(a: Number, b: Number) -> Number | None:
@@ -56,7 +56,7 @@ def mod(a: Number, b: Number) -> Number | None:
     if math.isnan(a):
         return a
     quotient = Fraction(a) / Fraction(b)
-    return _nearest(Fraction(a) - Fraction(b) * math.trunc(quotient))
+    return nearest(Fraction(a) - Fraction(b) * math.trunc(quotient))
 
 
 def absolute(a: Number) -> Number:
@@ -89,10 +89,11 @@ def _apply_exactly(operation: Callable[[Any, Any], Any], a: Number, b: Number) -
             return result
     elif isinstance(b, int):
         return _fit_int64(operation(a, b))
-    return _nearest(operation(Fraction(a), Fraction(b)))
+    return nearest(operation(Fraction(a), Fraction(b)))
 
 
-def _nearest(exact: Fraction) -> Number:
+def nearest(exact: Fraction) -> Number:
+    """Return a 64-bit integer as it is, and any other number as the nearest double."""
     if exact.denominator == 1:
         return _fit_int64(exact.numerator)
     return _quotient(exact.numerator, exact.denominator)

@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 
 from tocsin.index.tools.explain.change_events import describe_absent_field, describe_encoded_decimal
+from tocsin.index.tools.explain.rounding import describe_rounding
 from tocsin.index.tools.explain.text_hints import describe_keyword_miss, describe_pattern_miss
 from tocsin.index.tools.explain.units import describe_text_order, describe_wrong_unit
 from tocsin.schemas.expression import (
@@ -55,7 +56,7 @@ def find_hint(leaf: Leaf, event: Event) -> str | None:
     document = event.document()
     if hint := describe_encoded_decimal(leaf, document):
         return hint
-    if hint := describe_text_order(leaf, event) or describe_wrong_unit(leaf, event):
+    if hint := _of_numbers(leaf, event):
         return hint
     for attribute in inputs_of(leaf).values():
         is_present = isinstance(attribute, str) and attribute in event.attributes  # which spares a search of the record
@@ -73,11 +74,14 @@ def find_hint(leaf: Leaf, event: Event) -> str | None:
             return hint
         if isinstance(leaf, Element):
             return _first_inside((leaf.where,), element_events(event, leaf.attribute))
-    if isinstance(leaf, Element):  # these two can also be why it holds
+    if isinstance(leaf, Element):  # these can also be why it holds
         inner, elements = list(filter(is_leaf, flat_tree(leaf.where).nodes)), element_events(event, leaf.attribute)
-        hints = (describe_text_order(one, at) or describe_wrong_unit(one, at) for at in elements for one in inner)
-        return next(filter(None, hints), None)
+        return next(filter(None, (_of_numbers(one, at) for at in elements for one in inner)), None)
     return None
+
+
+def _of_numbers(leaf: Leaf, event: Event) -> str | None:
+    return describe_text_order(leaf, event) or describe_wrong_unit(leaf, event) or describe_rounding(leaf, event)
 
 
 def _first_inside(args: Sequence[Expression], events: Sequence[Event]) -> str | None:

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
-from typing import Final
+from typing import Any, Final
 
-from tocsin.schemas.expression import Attribute, Compare, Derive, Leaf
-from tocsin.schemas.filters.leaf_printer import format_attribute, format_value
+import msgspec
+
+from tocsin.schemas.expression import Attribute, Compare, Derive, Leaf, Range
+from tocsin.schemas.filters.leaf_printer import format_attribute, format_tree, format_value
 from tocsin.schemas.functions.instants import END_OF_1970, from_epoch, to_datetime
-from tocsin.schemas.functions.numerals import to_number
+from tocsin.schemas.functions.numerals import to_number, wide_integers
 from tocsin.schemas.predicates import chains_of, inputs_of
 from tocsin.schemas.records import Event
-from tocsin.schemas.semantics.reference.oracle import leaf_values
+from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_values
 from tocsin.schemas.values import Number, Value
 
 _TIME_REMEDIES: Final = (
@@ -33,9 +36,14 @@ _EPOCH_UNITS: Final = {"from_epoch_seconds": ("seconds", 1_000_000), "from_epoch
 _CODE_DIGITS: Final = 8
 """Texts of equally many digits, and at least this many, are taken for dates or serial numbers, which sort as text."""
 
+_CODE: Final = re.compile(r"0[0-9]+|(?:19|20)[0-9]{2}(?:0[1-9]|1[0-2])[0-3][0-9](?:[0-9]{4}|[0-9]{6})?")
+"""A padded code or a date, which a shorter bound compares by its beginning."""
 
-def time_remedies(number: Number, operand: str) -> list[str]:
-    """Return how to read a number as a time, if its magnitude suggests a unit. ``operand`` is its text in a filter."""
+
+def time_remedies(number: Number, attribute: Attribute) -> list[str]:
+    """Return how to read an attribute's number as a time, if its magnitude suggests a unit."""
+    is_sum = isinstance(attribute, Derive) and attribute.function in ("add", "subtract")
+    operand = f"({format_attribute(attribute)})" if is_sum else format_attribute(attribute)
     return [remedy.format(operand) for low, high, remedy in _TIME_REMEDIES if low <= abs(number) < high]
 
 
@@ -46,8 +54,7 @@ def describe_wrong_unit(leaf: Leaf, event: Event) -> str | None:
         for number in _values(event, call.of):
             if isinstance(number, str | bool) or (instant := from_epoch(number, microseconds)) is None:
                 continue
-            is_sum = isinstance(call.of, Derive) and call.of.function in ("add", "subtract")
-            remedies = time_remedies(number, f"({format_attribute(call.of)})" if is_sum else format_attribute(call.of))
+            remedies = time_remedies(number, call.of)
             if to_datetime(instant) is None:
                 problem = "outside the years 1 to 9999, so the function has no result"
             elif 0 < instant < END_OF_1970 and remedies:
@@ -59,16 +66,40 @@ def describe_wrong_unit(leaf: Leaf, event: Event) -> str | None:
 
 
 def describe_text_order(leaf: Leaf, event: Event) -> str | None:
-    """Return a message if a leaf orders two attributes whose values are numbers written as text."""
+    """Return a message if a leaf orders numbers that are written as text."""
+    if isinstance(leaf, Range):
+        return _describe_quoted_bound(leaf, event)
     if not isinstance(leaf, Compare) or leaf.relation not in ("lt", "le", "gt", "ge"):
         return None
-    left, right = (_numerals(event, side) for side in (leaf.attribute, leaf.other))
-    if not left or not right or _are_codes([*left, *right]):
+    sides = leaf.attribute, leaf.other
+    left, right = (_numerals(event, side) for side in sides)
+    if not left or not right or _are_codes([*left, *right]) or all(wide_integers(_values(event, s)) for s in sides):
         return None
-    first, second = format_attribute(leaf.attribute), format_attribute(leaf.other)
+    first, second = map(format_attribute, sides)
+    return _describe_order(left[0], right[0], f"to_number({first}) and to_number({second})")
+
+
+def _describe_quoted_bound(leaf: Range, event: Event) -> str | None:
+    """Diagnose a range whose result would be the opposite for numbers. Ranges of codes are common, and agree."""
+    bounds = {end: text for end in ("gt", "ge", "lt", "le") if isinstance(text := getattr(leaf, end), str)}
+    numbers: dict[str, Any] = {end: to_number(text) for end, text in bounds.items()}
+    if not bounds or leaf.type == "time" or None in numbers.values():
+        return None
+    texts, limits = _numerals(event, leaf.attribute), list(bounds.values())
+    if not texts or _are_codes([*texts, *limits]) or any(map(_CODE.fullmatch, (*texts, *limits))):
+        return None
+    numeric = msgspec.structs.replace(leaf, attribute=Derive("to_number", leaf.attribute), **numbers)
+    lower, upper = numbers.get("gt", numbers.get("ge")), numbers.get("lt", numbers.get("le"))
+    is_inverted = lower is not None and upper is not None and lower > upper  # so it is meant as text
+    if is_inverted or leaf_holds(numeric, event) == leaf_holds(leaf, event):
+        return None
+    return _describe_order(texts[0], limits[0], format_tree(numeric))
+
+
+def _describe_order(first: str, second: str, remedy: str) -> str:
     return (
-        f"{format_value(left[0]):.40} and {format_value(right[0]):.40} are ordered as text, in which '9' comes after "
-        f"'10'; to order them as numbers, write to_number({first}) and to_number({second})"
+        f"{format_value(first):.40} and {format_value(second):.40} are ordered as text, in which '9' comes after "
+        f"'10'; to order them as numbers, write {remedy}"
     )
 
 
@@ -79,10 +110,11 @@ def _epoch_calls(leaf: Leaf) -> Iterator[Derive]:
 
 
 def _numerals(event: Event, attribute: Attribute) -> list[str]:
-    """Return an attribute's values if all are texts that spell a number. A long integer has a number too."""
+    """Return an attribute's texts if all spell a number, and its only other values are those of long integers."""
     values = _values(event, attribute)
     texts = [value for value in values if isinstance(value, str) and to_number(value) is not None]
-    return texts if len(texts) == len(values) else []
+    doubles = set(wide_integers(values).values())
+    return texts if len(texts) + len(doubles) == len(values) else []
 
 
 def _are_codes(texts: list[str]) -> bool:

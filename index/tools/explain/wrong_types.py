@@ -13,6 +13,7 @@ from tocsin.schemas.expression import (
     Compare,
     Contains,
     ContainsAll,
+    Derive,
     Distinct,
     Element,
     EndsWith,
@@ -157,7 +158,7 @@ def _message(value: Value, wanted: list[str], attribute: Attribute) -> str:
     problem = f"{shown} is {_type_of(value)}, not {' or '.join(wanted)}"
     number = to_number(value)
     if TIME in wanted and number is not None:
-        operand = f"to_number({name})" if isinstance(value, str) else name
+        operand = Derive("to_number", attribute) if isinstance(value, str) else attribute
         return "; ".join([problem, *time_remedies(number, operand)])
     return f"{problem}; use to_number({name})" if NUMBER in wanted and number is not None else problem
 

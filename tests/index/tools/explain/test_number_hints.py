@@ -1,0 +1,108 @@
+"""A number that is ordered as text, or decided by rounding, keeps its result and gets a form that works."""
+
+import json
+import random
+
+import pytest
+
+from tocsin.index.tools.explain.evidence import evidence
+from tocsin.index.tools.preview import preview_filter
+from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
+from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.semantics.reference.oracle import matches
+
+COIN = 10**18
+
+
+def outcome(text, fields):
+    """Return whether a filter matches, and the hint of ``explain``, which ``preview`` must have too."""
+    subscription = decode_subscription("s", json.dumps({"filter": text}).encode())
+    event = decode_event(json.dumps(fields).encode())
+    preview, hint = preview_filter(subscription, [event]), evidence(subscription.expression, event).hint
+    assert [problem.message.partition(" events: ")[2] for problem in preview.problems] == ([hint] if hint else [])
+    return bool(preview.scores), hint
+
+
+@pytest.mark.parametrize(
+    ("text", "fields", "holds"),
+    [
+        ("ask - bid >= 0.01", {"ask": 1.13, "bid": 1.12}, False),
+        ("ask - bid > 0.01", {"ask": 1.12, "bid": 1.11}, True),
+        ("abs(bid - ask) = 0.01", {"ask": 1.13, "bid": 1.12}, False),
+        ("a + b != 0.3", {"a": 0.1, "b": 0.2}, True),
+        ("to_number(ask) - to_number(bid) >= 0.01", {"ask": "1.13", "bid": "1.12"}, False),
+        ("price >= field(open * 1.1)", {"price": 110, "open": 100}, False),
+        ("(price - open) / open * 100 between 10 and 20", {"price": 3.3, "open": 3}, False),
+        ("floor(price * 100) = 113", {"price": 1.13}, False),
+        ("price % 0.01 = 0", {"price": 1.13}, False),
+        ("price % tick = 0", {"price": 0.3, "tick": 0.1}, False),
+        ("ask - bid >= 0.01", {"ask": 100000000.02, "bid": 100000000.01}, False),
+        ("a + b >= 5e-11", {"a": 1e-11, "b": 4e-11}, False),
+    ],
+)
+def test_a_result_that_rounding_decides_gets_a_form_with_the_other_one(text, fields, holds):
+    found, hint = outcome(text, fields)
+    assert found == holds
+    assert f"{str(holds).lower()} only by rounding" in hint
+    assert outcome(hint.partition("write: ")[2], fields) == (not holds, None)
+
+
+def test_the_form_for_one_spread_finds_every_spread_of_a_cent_and_no_smaller_one():
+    _, hint = outcome("ask - bid >= 0.01", {"ask": 1.13, "bid": 1.12})
+    advised, rng = parse_filter(hint.partition("write: ")[2]), random.Random(1)
+    for bid in rng.sample(range(10**7), 300):
+        for spread in (9, 10):
+            event = decode_event(json.dumps({"ask": (bid + spread) / 1000, "bid": bid / 1000}).encode())
+            assert matches(advised, event) == (spread == 10)
+
+
+def test_rounding_is_found_inside_an_element():
+    subscription = decode_subscription("s", b'{"filter": "any quotes where (ask - bid >= 0.01)"}')
+    event = decode_event(b'{"quotes": [{"ask": 1.13, "bid": 1.12}]}')
+    assert "only by rounding" in evidence(subscription.expression, event).hint
+    assert "only by rounding" in preview_filter(subscription, [event]).problems[0].message
+
+
+def test_a_formula_without_room_for_rounding_gets_other_advice():
+    assert "whole units" in outcome("abs(abs(abs(abs(abs(abs(a + b)))))) = 0.3", {"a": 0.1, "b": 0.2})[1]
+
+
+@pytest.mark.parametrize(
+    ("text", "value", "holds"),
+    [
+        ("p > '9000'", "950.1", True),
+        ("p > '9000'", "10250.5", False),
+        ("p between '10' and '20'", "150", True),
+        ("p < '-1'", "-2", False),
+        ("p > '50000000000000000000'", 120 * COIN, False),
+    ],
+)
+def test_a_quoted_bound_gets_the_numeric_form(text, value, holds):
+    found, hint = outcome(text, {"p": value})
+    assert found == holds
+    assert outcome(hint.partition("as numbers, write ")[2], {"p": value}) == (not holds, None)
+
+
+def test_a_long_integer_that_is_ordered_against_text_gets_a_hint():
+    assert "to_number(a) and to_number(b)" in outcome("a < field(b)", {"a": 120 * COIN, "b": str(50 * COIN)})[1]
+
+
+@pytest.mark.parametrize(
+    ("text", "fields"),
+    [
+        ("ask - bid > 0.05", {"ask": 1.2, "bid": 1.1}),
+        ("a / 3 = 0.3333333333333333", {"a": 1}),
+        ("a * 2 = 9007199254740994", {"a": 2**52 + 1}),
+        ("a * a > 1", {"a": 1e308}),
+        ("a / (b + c - 0.3) > 1e99", {"a": 1, "b": 0.1, "c": 0.2}),
+        ("a + 0.1 exists", {"a": 0.2}),
+        ("a < field(b)", {"a": 120 * COIN, "b": 50 * COIN}),
+        ("status >= '500'", {"status": "404"}),
+        ("day >= '202603'", {"day": "20260228"}),
+        ("zip between '021' and '022'", {"zip": "02134"}),
+        ("code between '10' and '9'", {"code": "5"}),
+        ("name > 'm'", {"name": "10"}),
+    ],
+)
+def test_a_right_filter_gets_no_hint(text, fields):
+    assert outcome(text, fields)[1] is None
