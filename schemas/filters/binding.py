@@ -20,6 +20,7 @@ from tocsin.schemas.filters.leaf_printer import format_value
 from tocsin.schemas.filters.like import like_leaf, literal_glob
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions.derived import TIME_OF_DAY
+from tocsin.schemas.functions.numerals import shortest_decimal
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.functions.texts import glob_regex
 from tocsin.schemas.validation.common import check_number
@@ -223,7 +224,7 @@ def _to_number(value: Real) -> int | float:
     if isinstance(value, Rational) and value.denominator == 1:
         return int(value.numerator)
     if hasattr(value, "dtype"):
-        return float(str(value))  # float32(19.99) is 19.99
+        return shortest_decimal(value)  # float32(19.99) is 19.99
     try:
         return float(value)
     except OverflowError:

@@ -55,7 +55,8 @@ BOUND: Final = {">": "gt", ">=": "ge", "<": "lt", "<=": "le"}
 BOUND_REVERSED: Final = {"<": "gt", "<=": "ge", ">": "lt", ">=": "le"}
 
 MESSAGES: Final = {
-    "range.inverted": 'the range is empty; swap the bounds, or use "=" for a single value',
+    "range.inverted": 'the range is empty; swap the bounds, or use "=" for a single value; quoted numbers are '
+    "ordered as text, so for those use to_number and remove the quotes",
     "range.type": 'bounds must be two numbers or two strings; use "=" to test a boolean',
     "weights.position": 'in mode "all", only the values of "=", "in" and "has" can have weights; remove this weight, '
     'or set the mode to "relaxed" or "threshold"',

@@ -42,8 +42,8 @@ UNSUPPORTED_FUNCTIONS: Final = {
         "types are never converted implicitly; compare with a value of the same type, or use to_number(name)",
     ),
     **dict.fromkeys(
-        ("from_unixtime", "epoch", "timestamp_seconds", "timestamp_millis"),
-        "read a number as a time with from_epoch_seconds(name) or from_epoch_millis(name)",
+        ("number", "to_decimal", "to_double", "to_float", "to_int", "to_integer"),
+        "use to_number(name), which keeps a fraction",
     ),
     **dict.fromkeys(("dayofweek", "day_of_week", "dow", "isodow"), "use weekday(name), which is 1 on Monday"),
     **dict.fromkeys(("distance", "geo_distance", "st_dwithin"), "write place within 20 km of (60, 10)"),

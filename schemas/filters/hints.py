@@ -10,12 +10,14 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from tocsin.schemas.expression import COUNT
 from tocsin.schemas.filters import keyword_hints, operator_hints
 from tocsin.schemas.filters.error_context import ErrorContext, quote_for_message
+from tocsin.schemas.filters.functions import SYNONYMS
 from tocsin.schemas.filters.keyword_hints import Diagnosis
 from tocsin.schemas.filters.operands import unknown_function
 from tocsin.schemas.filters.tokens import ARITHMETIC_TOKENS, RESERVED_WORDS
-from tocsin.schemas.functions.derived import USE_AGE
+from tocsin.schemas.functions.derived import PUBLIC_FUNCTIONS, USE_AGE
 
 _VALUES: Final = ("STRING", "NUMBER", "BOOLEAN")
 
@@ -144,11 +146,13 @@ def _ignore_case(context: ErrorContext) -> Diagnosis:
 
 def _function(context: ErrorContext) -> Diagnosis:
     if context.value_wanted and context.bare_word and re.match(r"\s*\(", context.text[context.end : context.end + 80]):
+        can_compare = "_FIELD" in context.wanted and context.bare_word in (*PUBLIC_FUNCTIONS, *SYNONYMS, COUNT)
         return (
             "filter.syntax",
             f"a function such as {quote_for_message(context.found)} can only be applied to an attribute; write the "
-            "resulting "
-            "value as a literal",
+            "resulting value as a literal"
+            + f", or compare with another attribute by writing field({context.found}(name))"
+            * can_compare,
         )
     if [token.type for token in context.past] == ["NAME", "LPAR"] and "NAME" in context.wanted:
         error = unknown_function(context.past[0])
@@ -291,7 +295,7 @@ def _name_without_quotes(context: ErrorContext) -> Diagnosis:
 def _malformed_word(context: ErrorContext) -> Diagnosis:
     if context.kind == "" and re.match(r"[\w.]", context.found):
         if context.found[0].isdecimal() or context.found[0] == ".":
-            kind, remedy = "number", "put a version, date or code in single quotes"
+            kind, remedy = "number", "write an amount in digits only, and put a version, date or code in single quotes"
         else:
             kind, remedy = "name", operator_hints.QUOTE_THE_NAME
         return "filter.syntax", f"{quote_for_message(context.found)} is not a valid {kind}; {remedy}"
@@ -356,6 +360,7 @@ HINTS: Final = (
     operator_hints.typographic,
     operator_hints.comment,
     operator_hints.colon,
+    operator_hints.amount,
     operator_hints.parameter,
     keyword_hints.statement,
     _sql_read_as_arithmetic,

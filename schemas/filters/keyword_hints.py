@@ -11,7 +11,6 @@ from difflib import get_close_matches
 from typing import Final
 
 from tocsin.schemas.filters.error_context import ErrorContext, quote_for_message
-from tocsin.schemas.filters.operands import MIN_SIMILARITY
 from tocsin.schemas.filters.tokens import (
     ABSENT,
     COMPARISONS,
@@ -31,6 +30,9 @@ from tocsin.schemas.functions.derived import USE_AGE
 
 Diagnosis = tuple[str, str] | tuple[str, str, int] | None
 """A hint's result: the reason code, the message and, if the error is not at the offending token, its offset."""
+
+MIN_SIMILARITY: Final = 0.65
+"""The minimum difflib similarity for a suggestion: "inn" suggests "in", but "an" does not."""
 
 _KEYWORDS: Final = RESERVED_WORDS | NON_RESERVED_WORDS
 _ENDS: Final = ("$END", "AND", "OR", "RPAR", "COMMA")
@@ -119,7 +121,7 @@ def foreign_keyword(scene: ErrorContext) -> Diagnosis:
     meant = FOREIGN_KEYWORDS.get(word)
     if meant is None or not (scene.operator_wanted or COMPARISONS.get(meant) in scene.wanted):
         return None
-    return _unknown_operator(scene, meant, note_on(meant))
+    return _unknown_operator(scene, meant, note_on(meant, word))
 
 
 def quantifier(scene: ErrorContext) -> Diagnosis:

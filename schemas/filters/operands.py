@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from difflib import get_close_matches
 from typing import Any, Final, NamedTuple
 
 from lark import Token
@@ -18,8 +17,9 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import COUNT, FIELDS, Attribute, Derive
 from tocsin.schemas.filters.functions import INFIX_FUNCTIONS, SYNONYMS, UNITS, UNSUPPORTED_FUNCTIONS
 from tocsin.schemas.filters.tokens import FOREIGN_KEYWORDS, PHRASES, example_of, note_on
-from tocsin.schemas.functions.derived import PUBLIC_FUNCTIONS
+from tocsin.schemas.functions.derived import PUBLIC_FUNCTIONS, propose_function
 from tocsin.schemas.functions.instants import is_date, parse_instant
+from tocsin.schemas.limits import INTEGER_RANGE, correct_typo
 from tocsin.schemas.validation.common import MAX_DERIVE_DEPTH
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number, Value
 
@@ -27,9 +27,6 @@ OPERATORS: Final = {word.replace("_", ""): meant for word, meant in FOREIGN_KEYW
     phrase.replace(" ", ""): phrase for phrase in PHRASES
 }
 """Operators that users may mistake for functions, keyed by name without spaces or underscores."""
-
-MIN_SIMILARITY: Final = 0.65
-"""The minimum difflib similarity for a suggestion: "inn" suggests "in", but "an" does not."""
 
 
 class FunctionCall(NamedTuple):
@@ -150,8 +147,8 @@ class OperandRules:
                 position_of(name),
             )
         if unit.steps or unit.name.lower() not in UNITS:
-            near = get_close_matches(unit.name.lower(), UNITS, 1, MIN_SIMILARITY)
-            remedy = f'did you mean "{near[0]}"?' if near else f"expected one of: {', '.join(UNITS)}"
+            near = correct_typo(unit.name, UNITS)
+            remedy = f'did you mean "{near}"?' if near else f"expected one of: {', '.join(UNITS)}"
             raise ValidationError(
                 "filter.syntax", f'unknown unit "{unit.token:.40}" in extract; {remedy}', position_of(unit.token)
             )
@@ -200,14 +197,15 @@ def unknown_function(name: Token) -> ValidationError | None:
     names = [*PUBLIC_FUNCTIONS, COUNT, *SYNONYMS, "extract"]
     if name.lower() in names:
         return None
-    operator = OPERATORS.get(name.lower().rpartition(".")[2].replace("_", ""))  # some languages have name.contains('x')
-    near = get_close_matches(name.lower(), [*names, "all", "any", "not"], 1, MIN_SIMILARITY)
+    word = name.lower().rpartition(".")[2].replace("_", "")  # some languages have name.contains('x')
+    operator = OPERATORS.get(word)
     if name.lower() in UNSUPPORTED_FUNCTIONS:
         remedy = UNSUPPORTED_FUNCTIONS[name.lower()]
     elif operator is not None:
-        remedy = f'put the operator "{operator}" after the attribute, as in {example_of(operator)}{note_on(operator)}'
+        example = example_of(operator) + note_on(operator, word)
+        remedy = f'put the operator "{operator}" after the attribute, as in {example}'
     else:
-        remedy = f'did you mean "{near[0]}"?' if near else f"expected one of: {', '.join((*PUBLIC_FUNCTIONS, COUNT))}"
+        remedy = propose_function(name, [*names, "all", "any", "not"])
     return ValidationError("derive.function", f'unknown function "{name:.40}"; {remedy}', position_of(name))
 
 
@@ -251,10 +249,5 @@ def _number(token: Token) -> Number:
     if token[0] == "-":
         integer = -integer
     if not INT64_MIN <= integer <= INT64_MAX:
-        raise ValidationError(
-            "value.integer_range",
-            f"the integer {token:.40} does not fit in 64 bits ({INT64_MIN} to {INT64_MAX}); write it as a string, or "
-            "as a float with a decimal point",
-            position_of(token),
-        )
+        raise ValidationError("value.integer_range", f"the integer {token:.40} {INTEGER_RANGE}", position_of(token))
     return integer

@@ -44,7 +44,7 @@ def colon(scene: ErrorContext) -> Diagnosis:
     if scene.text.startswith("::", scene.start):
         return (
             "filter.syntax",
-            "casts are not supported; compare the attribute with a value of its own type, as in a = 1",
+            "casts are not supported; compare the attribute with a value of its own type, or use to_number(name)",
         )
     if scene.word_before in _PRESENCE:
         word = _PRESENCE[scene.word_before]
@@ -67,6 +67,15 @@ _AFTER_COLON: Final = (
     (r'"?[^\s()"]*[*?]', "use \"glob\" for a pattern with * and ?, as in file glob '*.tmp'"),
 )
 """Patterns for the text after a query string's colon, each with its remedy."""
+
+
+def amount(scene: ErrorContext) -> Diagnosis:
+    """Diagnose a number with a thousands separator or a currency sign. ``$1`` is more likely a parameter."""
+    is_grouped = scene.before_kind == "NUMBER" and re.match(r",[0-9]{3}\b", scene.text[scene.start : scene.start + 5])
+    has_sign = scene.value_wanted and re.match(r"[€£¥][0-9]|\$[0-9][0-9.]", scene.text[scene.start : scene.start + 3])
+    if is_grouped or has_sign:
+        return "filter.syntax", "write a number without thousands separators or a currency sign, as in price > 1000.50"
+    return None
 
 
 def parameter(scene: ErrorContext) -> Diagnosis:
@@ -95,7 +104,7 @@ _USE_A_DOT: Final = "access a nested field with a dot, as in geo.lat"
 
 def bracket(scene: ErrorContext) -> Diagnosis:
     """Diagnose subscripts, arrows, and brackets around a name or a whole filter."""
-    if scene.kind == "" and scene.found == "[" and scene.operator_wanted and scene.before_kind == "NAME":
+    if scene.kind == "" and scene.found == "[" and scene.before_kind == "NAME":
         return (
             "filter.syntax",
             f"subscripts are not supported; {_USE_A_DOT}; the elements of an array are the values of one attribute, "

@@ -107,8 +107,14 @@ def example_of(operator: str) -> str:
     return f"name {operator} '10.0.0.0/8'" if operator == "in cidr" else f"name {operator} 'x'"
 
 
-def note_on(operator: str) -> str:
-    """Return a caveat to append when suggesting an operator, or ""."""
+def note_on(operator: str, written: str = "") -> str:
+    """Return a caveat to append when suggesting an operator instead of the ``written`` word, or ""."""
+    if written in ("icontains", "istartswith", "iendswith"):
+        return ' (with "ignore case" after the string)'
+    if written == "similar":
+        return " (with .* for % and . for _)"
+    if written == "iregex":
+        return " (the pattern must start with (?i) to ignore case, and match the whole value)"
     if operator == "contains":
         return ' (for a substring; use "=" for a whole value)'
     return " (the pattern must match the whole value)" if operator.endswith("matches") else ""

@@ -7,7 +7,8 @@ whose names start with ``~`` are internal to the engines and cannot be used in a
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+import re
+from collections.abc import Callable, Collection, Iterable, Mapping
 from datetime import UTC, datetime, tzinfo
 from difflib import get_close_matches
 from functools import lru_cache
@@ -31,6 +32,7 @@ from tocsin.schemas.functions.instants import (
 from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.phrases import Phrase
 from tocsin.schemas.functions.versions import version_key
+from tocsin.schemas.limits import correct_typo
 from tocsin.schemas.traits import Reads
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number, Value
 
@@ -51,6 +53,12 @@ USE_AGE: Final = (
     "time, as in age(created, 'hours') < 1"
 )
 """The remedy for ``now`` in any spelling."""
+
+_EPOCH_FUNCTION: Final = re.compile(r"epoch|unix|timestamp_(?:sec|milli|micro|nano)", re.IGNORECASE)
+_USE_EPOCH: Final = (
+    "read a number as a time with from_epoch_seconds(name) or from_epoch_millis(name); for microseconds, write "
+    "from_epoch_millis(name / 1000), and for nanoseconds from_epoch_millis(name / 1000000)"
+)
 
 
 class Function(NamedTuple):
@@ -117,13 +125,20 @@ def check_function(function: str, args: Args, path: str = "") -> None:
         ``derive.function`` or ``derive.args``, with a path below ``path``.
     """
     if function not in PUBLIC_FUNCTIONS:
-        near = get_close_matches(function.lower(), PUBLIC_FUNCTIONS, 1)
-        remedy = f"did you mean {near[0]}?" if near else f"expected one of: {', '.join(PUBLIC_FUNCTIONS)}"
+        remedy = propose_function(function, PUBLIC_FUNCTIONS)
         raise ValidationError("derive.function", f"unknown function {function!r:.40}; {remedy}", f"{path}.derive")
     known = PUBLIC_FUNCTIONS[function]
     problem = known.check(args)
     if problem is not None:
         raise ValidationError("derive.args", f"{problem}; usage: {known.usage}", f"{path}.args")
+
+
+def propose_function(name: str, known: Collection[str]) -> str:
+    """Return the remedy for an unknown function. The most similar one for epochs could have another unit."""
+    if _EPOCH_FUNCTION.search(name):
+        return _USE_EPOCH
+    near = correct_typo(name, known)
+    return f'did you mean "{near}"?' if near else f"expected one of: {', '.join((*PUBLIC_FUNCTIONS, COUNT))}"
 
 
 def _wrong_count(expected: str, args: Args) -> str:
@@ -159,7 +174,9 @@ def _optional_zone(args: Args) -> str | None:
         return _wrong_count("an optional time zone", args)
     if not args or (isinstance(args[0], str) and find_zone(args[0]) is not None):
         return None
-    near = get_close_matches(f"{args[0]!s:.40}".title(), zone_names(), 1, 0.8)
+    name = f"{args[0]!s:.40}".title()
+    similar = get_close_matches(name, zone_names(), 5, 0.8)  # the region alone makes America/Boston like Creston
+    near = [zone for zone in similar if correct_typo(name.rpartition("/")[2], [zone.rpartition("/")[2].lower()])]
     remedy = (
         f"did you mean '{near[0]}'?" if near else "use a name such as 'Europe/Berlin' or an offset such as '+01:00'"
     )

@@ -1,4 +1,4 @@
-"""Checks the values that the parts of a time are compared with."""
+"""Checks the zones of the parts of a time, and the values that those are compared with."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Attribute, Derive
 from tocsin.schemas.functions.derived import TIME_OF_DAY
 from tocsin.schemas.limits import describe_value
+from tocsin.schemas.predicates import chains_of
 
 _CYCLES: Final = {
     "month": (1, 12),
@@ -21,6 +22,12 @@ _CYCLES: Final = {
     "second": (0, 59),
 }
 """The lowest and the highest result of each part that repeats."""
+
+_WINTER_ZONES: Final = {
+    "EST": "'America/New_York', or '-05:00' for the same offset all year",
+    "MST": "'America/Denver', or 'America/Phoenix' for the same offset all year",
+}
+"""The zones that are named after a region's winter time and keep it in summer, unlike CET."""
 
 _CLOCK: Final = re.compile(r"(?:[01][0-9]|2[0-3]):[0-5][0-9]|24:00")
 
@@ -53,6 +60,14 @@ def describe_impossible_part(leaf: Any, function: str) -> str | None:
             days = ", from Monday to Sunday" * (function == "weekday")
             return f"{function}() gives the numbers {low} to {high}{days}, and never {describe_value(value)}; use those"
     return None
+
+
+def describe_winter_zone(attribute: Attribute) -> str | None:
+    """Return a message if a function has a zone that lacks the daylight saving time of its region."""
+    zones = (str(arg) for _, calls in chains_of(attribute) for call in calls for arg in call.args)
+    if (zone := next((zone for zone in zones if zone in _WINTER_ZONES), None)) is None:
+        return None
+    return f"the zone '{zone}' has no daylight saving time, so it is an hour off in summer; write {_WINTER_ZONES[zone]}"
 
 
 def _compared(leaf: Any) -> Iterator[tuple[str, Any]]:

@@ -23,7 +23,7 @@ from tocsin.schemas.functions.stems import STEM, stem
 from tocsin.schemas.functions.structure import parents_of
 from tocsin.schemas.predicates import chains_of, iterate_leaves
 from tocsin.schemas.records import Event
-from tocsin.schemas.validation.calendar import describe_impossible_part
+from tocsin.schemas.validation.calendar import describe_impossible_part, describe_winter_zone
 
 MAX_WARNINGS: Final = 5
 
@@ -52,7 +52,7 @@ def find_likely_mistakes(expression: Expression) -> list[str]:
         for field in leaf.traits.inputs:
             name = getattr(leaf, field)
             if name is not None and not (type(name) is str and name.isidentifier()):
-                if message := describe_position(name):
+                if message := describe_position(name) or describe_winter_zone(name):
                     messages[message] = None
                 if field == "attribute" and type(name) is Derive and (message := _impossible_result(leaf, name)):
                     messages[message] = None

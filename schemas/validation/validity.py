@@ -26,6 +26,11 @@ def describe_odd_bound(subscription: Subscription) -> str | None:
     """Return a warning if a bound is an unset time, or an epoch that was read in too small a unit."""
     if has_unset_end(subscription):
         return UNSET_END_WARNING
+    if subscription.not_after == 0:
+        return (
+            "not_after is the start of 1970, so the subscription has expired and matches nothing; a client may write "
+            "an unset time like this, so omit the field or make it null"
+        )
     for name, bound in (("not_after", subscription.not_after), ("not_before", subscription.not_before)):
         for factor in (1000, 1_000_000):
             if bound is not None and bound * factor in _PRESENT:

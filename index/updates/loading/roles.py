@@ -174,7 +174,7 @@ def _make_instant(_: Any, number: int) -> int:
 def _classify_instants(column: Column) -> Bools:
     low, high = _YEARS_2_TO_9998
     instants = np.array(column, np.int64)
-    is_in_1970 = (instants > 0) & (instants < END_OF_1970)  # the decoder may warn of its unit
+    is_in_1970 = (instants >= 0) & (instants < END_OF_1970)  # the decoder may warn of its unit, or of a zero value
     return (instants >= low) & (instants < high) & ~is_in_1970
 
 

@@ -8,6 +8,7 @@ from tocsin.schemas.expression import Compare
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.predicates import names_of
 from tocsin.schemas.semantics.lint.leaves import SignedLeaf, guarded_names
+from tocsin.schemas.validation.policy_warnings import describe_name
 
 
 def find_unknown_mismatches(suspects: Sequence[SignedLeaf], leaves: Sequence[SignedLeaf]) -> Iterator[str]:
@@ -25,9 +26,13 @@ def find_unknown_mismatches(suspects: Sequence[SignedLeaf], leaves: Sequence[Sig
 
 def describe_shared_key(name: str) -> str:
     """Return the warning about a matching event that lacks an attribute of a policy's ``per``."""
+    # If no event can have the name, requiring it would silence the subscription.
+    remedy = describe_name(name, ()) or (
+        f"to leave them out, write the filter as: (…) and {format_attribute(name):.80} exists"
+    )
     return (
-        f"a matching event lacks {name!r:.80}, which an alert policy has in per, so all such events share one key; to "
-        f"leave them out, add to the filter: and {format_attribute(name):.80} exists"
+        f"a matching event lacks {name!r:.80}, which an alert policy has in per, so all such events share one key; "
+        f"{remedy}"
     )
 
 

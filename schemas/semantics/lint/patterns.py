@@ -8,8 +8,13 @@ from typing import Final
 from tocsin.schemas.expression import Glob, In, Leaf, NotIn
 
 _CLASS_OR_ESCAPE: Final = re.compile(r"\\.|\[(\^?)[^]]*+\]?", re.DOTALL)
-_LEVEL: Final = re.compile(r"(?:\A|(?<=/))\+(?=/)|(?<=[^/]/)[+#>]\Z|(?<=\w\.)[#>]\Z")
-"""A level ``+`` of MQTT, or a last level ``#`` of MQTT and AMQP or ``>`` of NATS."""
+_LEVEL: Final = re.compile(
+    r"(?:\A|(?<=/))\+(?=/)|(?<=[^/]/)[+#>]\Z|(?<=[\w*?\]]\.)[#>]\Z|(?:\A|(?<=[\w*]\.))#(?=\.[\w*])"
+)
+"""A level ``+`` of MQTT, a last level ``#`` of MQTT or ``>`` of NATS, or any level ``#`` of AMQP."""
+
+_STAR_LEVEL: Final = re.compile(r"(?:\A|(?<=\w\.))\*(?=\.[\w*])|(?<=\w\.)\*\Z")
+"""A level ``*`` of AMQP and NATS. In a pattern, it is a wildcard here too."""
 
 _TOPIC_NAME: Final = re.compile(r"(?:\A|[._])(?:topic|subject|routing_?key)\Z", re.IGNORECASE)
 
@@ -24,14 +29,22 @@ def describe_pattern(leaf: Leaf) -> str | None:
     if type(leaf) is Glob:
         if "[^" in leaf.pattern and any(found[1] for found in _CLASS_OR_ESCAPE.finditer(leaf.pattern)):
             return "in a glob pattern, [^ lists the character ^ and those after it; to exclude them, write [!"
-        return _describe_level(leaf.pattern)
+        return _describe_level(_LEVEL.search(leaf.pattern))
     if (type(leaf) is In or type(leaf) is NotIn) and isinstance(leaf.attribute, str) and is_topic_name(leaf.attribute):
-        return next(filter(None, (_describe_level(value) for value in leaf.values if isinstance(value, str))), None)
+        levels = (_LEVEL.search(value) or _STAR_LEVEL.search(value) for value in leaf.values if isinstance(value, str))
+        return _describe_level(next(filter(None, levels), None))
     return None
 
 
-def _describe_level(text: str) -> str | None:
-    if (found := _LEVEL.search(text)) is None:
+def _describe_level(found: re.Match[str] | None) -> str | None:
+    if found is None:
         return None
-    remedy = "one level, use matches with [^/]+" if found[0] == "+" else "all further levels, use starts with"
-    return f"the level {found[0]} in {text!r:.80} is not a wildcard and matches only itself; for {remedy}"
+    text, level = found.string, found[0]
+    one_level = "[^/]+" if "/" in text else "[^.]+"
+    if level in "+*":
+        remedy = f"one level, use matches with {one_level}"
+    elif found.end() == len(text) and set(text).isdisjoint("*?["):
+        remedy = "all further levels, use starts with"
+    else:  # a prefix cannot have wildcards
+        remedy = f"several levels, use matches with .+, and with {one_level} for one level"
+    return f"the level {level} in {text!r:.80} is not a wildcard and matches only itself; for {remedy}"

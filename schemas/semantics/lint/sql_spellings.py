@@ -61,7 +61,7 @@ def _find_negations(tokens: list[str], leaves: Sequence[SignedLeaf]) -> Iterator
             name = f"{format_attribute(names[0]):.80}"
             yield (
                 f'unlike in SQL, "{negated[names[0]]}" also holds if {name} is absent; add "and {name} exists" to '
-                f'leave such events out, or "or {name} is null" to keep them'
+                f'leave such events out, or "or {name} is null" to keep them, in parentheses with the predicate'
             )
 
 

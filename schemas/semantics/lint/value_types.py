@@ -49,7 +49,8 @@ def describe_types(leaf: Leaf) -> str | None:
     wanted = next(kind for kind in _NOUNS if kind in tested)
     remedy = "compare it with a number, without quotes" if given is float else "put the value in single quotes"
     if given is str and wanted is float:
-        remedy = _to_number_remedy(inputs[0]) + ("" if _is_time(inputs[0]) else f", or {remedy}")
+        can_quote = not _is_time(inputs[0]) and not isinstance(leaf, Range | Compare)  # strings are ordered as text
+        remedy = _to_number_remedy(inputs[0]) + f", or {remedy}" * can_quote
     return f"{_name(inputs[0])} is always {_NOUNS[given]}, so it never compares with {_NOUNS[wanted]}; {remedy}"
 
 
