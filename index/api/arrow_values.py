@@ -5,8 +5,8 @@ Arrow's own conversion needs pandas for nanoseconds, and raises for a time outsi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import Any, Final
 
@@ -16,6 +16,7 @@ from tocsin.index.api.column_names import require_distinct
 from tocsin.index.api.invalid_text import InvalidText, describe_invalid_name
 from tocsin.schemas.codecs.scalars import bytes_value, exact_integer, timestamp_value
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.functions.numerals import shortest_decimal
 
 _DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _DAY: Final = 86_400_000_000
@@ -25,7 +26,23 @@ _INDIRECT: Final = (pa.DictionaryScalar, pa.UnionScalar, pa.RunEndEncodedScalar)
 
 def arrow_rows(batch: pa.RecordBatch) -> list[dict[str, Any]]:
     """Return the rows of a batch, converted one column at a time."""
-    return _objects(batch.schema.names, batch.columns, batch.num_rows)
+    require_distinct(batch.schema.names, "table or a struct in it")
+    columns = []
+    for number, field in enumerate(batch.schema):
+        with naming_column(field.name, field.type):
+            columns.append(arrow_values(batch.column(number)))
+    return _objects(batch.schema.names, columns, batch.num_rows)
+
+
+@contextmanager
+def naming_column(name: str, kind: pa.DataType) -> Iterator[None]:
+    """Turn Arrow's errors into a `TocsinError`. For a type without a Python class, it raises KeyError."""
+    try:
+        yield
+    except (pa.ArrowException, KeyError, OverflowError) as error:
+        raise TocsinError(
+            f"the column {name!r:.80} of the type {kind!s:.80} cannot be read; cast it to another type, or drop it"
+        ) from error
 
 
 def arrow_value(scalar: pa.Scalar) -> Any:
@@ -45,7 +62,8 @@ def arrow_values(array: pa.Array | pa.ChunkedArray) -> list[Any]:
     if isinstance(kind, pa.BaseExtensionType) and kind.extension_name not in ("arrow.uuid", "arrow.bool8"):
         return arrow_values(array.storage)
     if pa.types.is_struct(kind):
-        objects = _objects(_field_names(kind), array.flatten(), len(array))
+        require_distinct(names := _field_names(kind), "table or a struct in it")
+        objects = _objects(names, list(map(arrow_values, array.flatten())), len(array))
         return [fields if valid else None for fields, valid in zip(objects, array.is_valid().to_pylist(), strict=True)]
     if pa.types.is_map(kind):
         return _each(array.cast(pa.list_(kind.field(0).type)), _map)
@@ -68,7 +86,7 @@ def _indirect_values(array: pa.Array) -> list[Any]:
 def _scalar_values(array: pa.Array) -> list[Any]:
     kind = array.type
     if pa.types.is_floating(kind) and kind.bit_width < 64:  # 19.99, not 19.989999771118164; null becomes NaN
-        return [None if number != number else float(str(number)) for number in array.to_numpy(zero_copy_only=False)]
+        return [None if one != one else shortest_decimal(one) for one in array.to_numpy(zero_copy_only=False)]
     values = _list_values(array)
     if pa.types.is_decimal(kind):
         return _convert(values, exact_integer)
@@ -126,9 +144,8 @@ def _field_names(kind: pa.StructType) -> list[str]:
         raise TocsinError(describe_invalid_name(error)) from None
 
 
-def _objects(names: Sequence[str], columns: Sequence[pa.Array], count: int) -> list[dict[str, Any]]:
-    require_distinct(names, "table or a struct in it")
-    rows = zip(*map(arrow_values, columns), strict=True) if columns else [()] * count
+def _objects(names: Sequence[str], columns: Sequence[list[Any]], count: int) -> list[dict[str, Any]]:
+    rows = zip(*columns, strict=True) if columns else [()] * count
     return [dict(zip(names, cells, strict=True)) for cells in rows]
 
 

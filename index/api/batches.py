@@ -10,6 +10,7 @@ from tocsin.index.api.conversion import EventInput, JsonText
 from tocsin.index.api.oracle_search import Outcome, Visit
 from tocsin.index.api.results import Match
 from tocsin.index.api.search import EventSearch, RankingOptions, match_block
+from tocsin.index.api.suspect_columns import Readers
 from tocsin.index.api.tables import Table, iterate_rows
 from tocsin.index.events.lazy import take_items
 from tocsin.index.primitives.columns.byte_rows import Int64s
@@ -48,7 +49,9 @@ def match_texts(
     return matches, errors
 
 
-def to_texts(events: Iterable[EventInput] | Table) -> tuple[list[bytes], dict[int, ValidationError]]:
+def to_texts(
+    events: Iterable[EventInput] | Table, find_readers: Callable[[], Readers] = lambda: None
+) -> tuple[list[bytes], dict[int, ValidationError]]:
     """Return the JSON of each event, and the errors of those that have none by position."""
     if isinstance(events, Mapping | JsonText):
         raise TypeError("expected an iterable of events; use match for a single event, or put it in a list")
@@ -58,7 +61,7 @@ def to_texts(events: Iterable[EventInput] | Table) -> tuple[list[bytes], dict[in
         return events.copy(), {}
     texts: list[bytes] = []
     errors: dict[int, ValidationError] = {}
-    for position, event in enumerate(iterate_rows(events)):
+    for position, event in enumerate(iterate_rows(events, find_readers)):
         try:
             texts.append(conversion.to_event_text(event))
         except ValidationError as error:

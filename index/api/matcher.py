@@ -198,7 +198,7 @@ class Matcher(SearchableSet):
         >>> matcher.match_many([{"delay": 75}, {"delay": 5}])
         [[Match(id='late', score=0.0, labels={})], []]
         """
-        microseconds, (texts, errors) = conversion.to_microseconds(time), to_texts(events)
+        microseconds, (texts, errors) = conversion.to_microseconds(time), to_texts(events, self._find_readers)
         options = self._to_options(top, group_by, group_limit, seed, len(texts))
         outcome = self._match_while_compiling(texts, microseconds, options)
         with delay_fork():
@@ -242,7 +242,7 @@ class Matcher(SearchableSet):
         >>> [len(alerts) for alerts in matcher.notify([{"delay": 75}, {"delay": 90}])]
         [1, 0]
         """
-        texts, errors = to_texts(events)
+        texts, errors = to_texts(events, self._find_readers)
         check_type("times", times, Iterable | None, "an iterable with one datetime per event")
         now = conversion.to_microseconds(None)
         micros = np.array([now] * len(texts) if times is None else [*map(conversion.to_microseconds, times)], np.int64)

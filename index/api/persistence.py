@@ -46,13 +46,17 @@ class IndexLoader:
 
     def load(self) -> MemoryIndex:
         """Return the latest version."""
-        with _damage_explained():
-            snapshot = self._read_latest()
+        snapshot = self.read_segments()
         if snapshot.segments:
             engine = snapshot.segments[0].segment.engine
         else:
             engine = self._manifest.source.partition(SOURCE)[2] or "block"
         return MemoryIndex(engine_named(engine), snapshot)
+
+    def read_segments(self) -> Snapshot:
+        """Return the latest version's segments, for their subscriptions. Only `load` prepares them for matching."""
+        with _damage_explained():
+            return self._read_latest()
 
     def open_alert_state(self) -> ArrayFile | None:
         """Verify and map the alert state of the version that was loaded last, if it has one."""

@@ -26,6 +26,7 @@ from tocsin.index.api.invalid_text import PROBLEM, InvalidText
 from tocsin.index.api.tables import is_table, list_cells
 from tocsin.schemas.codecs.scalars import exact_integer
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.functions.numerals import shortest_decimal
 from tocsin.schemas.functions.record_types import TypeName
 
 ENCODING_ERRORS: Final = (TypeError, ValueError, RecursionError, TocsinError)
@@ -178,7 +179,7 @@ def _convert_scalar(value: Any) -> Any:
 
 def _convert_numpy(value: Any) -> Any:
     if isinstance(value, np.floating):
-        return float(str(value))  # float32(19.99) must equal the 19.99 of a filter
+        return shortest_decimal(value)  # float32(19.99) must equal the 19.99 of a filter
     if isinstance(value, np.timedelta64):  # before the integers, to which it belongs
         if np.datetime_data(value.dtype)[0] == "generic" and not np.isnat(value):
             raise ValueError("the timedelta64 has no unit; give it one, as in timedelta64(5, 's')")

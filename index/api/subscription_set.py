@@ -18,6 +18,7 @@ from tocsin.index.api.conversion import SubscriptionInput, SubscriptionInputs
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Subscription
 from tocsin.index.api.subscription_batch import SubscriptionBatch
+from tocsin.index.api.suspect_columns import Readers
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.primitives.jit.compilation import await_kernels
 from tocsin.index.primitives.jit.locks import delay_fork
@@ -290,6 +291,13 @@ class SubscriptionSet:
             is_unused = self._index.lacks_label(name)
         if is_unused:
             warnings.warn(describe_unused_group(name), AmbiguousQueryWarning, stacklevel=4)
+
+    def _find_readers(self) -> Readers:
+        """Return the subscriptions, for the check of a table's columns. This does not wait for the kernels."""
+        with delay_fork(), self._lock:
+            if self._index.poll_kernels():
+                return self._snapshot(())
+            return self._index.select(Selection.of(b"", None, None, ""))
 
     def _check_analyser(self) -> None:
         if analyser() != self._analyser:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Any, Final, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, cast
 
 import msgspec
 import numpy as np
@@ -13,6 +14,11 @@ import numpy as np
 from tocsin.index.api.column_names import require_distinct
 from tocsin.index.api.invalid_text import describe_invalid_name
 from tocsin.schemas.errors import TocsinError
+
+if TYPE_CHECKING:
+    from tocsin.index.api.suspect_columns import Readers
+
+    FindReaders = Callable[[], Readers]
 
 Item = TypeVar("Item")
 
@@ -35,19 +41,25 @@ def is_table(value: object) -> bool:
     return hasattr(kind, "__arrow_c_stream__") and (hasattr(kind, "columns") or hasattr(kind, "schema"))
 
 
-def iterate_rows(items: Iterable[Item] | Table) -> Iterable[Item | dict[str, Any]]:
+def iterate_rows(
+    items: Iterable[Item] | Table, find_readers: FindReaders = lambda: None
+) -> Iterable[Item | dict[str, Any]]:
     """Return the rows of a table as dicts, and any other iterable as it is.
+
+    It warns of the columns that the subscriptions from ``find_readers`` misread, and calls that only for a suspect.
 
     Raises
     ------
     TocsinError
-        Two columns have the same name, or a name is not UTF-8.
+        Two columns have the same name, a name is not UTF-8, or a column's type cannot be read.
     """
     given: Any = items
     if (pandas := sys.modules.get("pandas")) is not None and isinstance(given, pandas.DataFrame):
-        return _pandas_rows(given)
+        return _pandas_rows(given, find_readers)
+    if (polars := sys.modules.get("polars")) is not None and isinstance(given, polars.DataFrame):
+        return _polars_rows(given, find_readers)
     if is_table(given):
-        return _arrow_rows(given)
+        return _arrow_rows(given, find_readers)
     if type(given).__name__ in ("DataFrame", "LazyFrame"):
         raise TypeError(
             f"the rows of a {type(given).__name__} of {type(given).__module__.partition('.')[0]} are not in memory; "
@@ -94,12 +106,15 @@ def _own_fields(key: Any, per: list[Any]) -> Any:
     return {name: one for name, one in key.items() if one is not None or name in per} if isinstance(key, dict) else key
 
 
-def _pandas_rows(frame: Any) -> Iterator[dict[str, Any]]:
+def _pandas_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, Any]]:
     """Return the rows with the named levels of the index, which are columns after ``set_index``."""
     levels = [name for name in frame.index.names if name is not None and name not in frame.columns]
     frame = frame.reset_index(levels) if levels else frame
     names = [".".join(filter(None, map(str, name))) if isinstance(name, tuple) else str(name) for name in frame.columns]
     require_distinct(names)
+    dtypes = zip(names, frame.dtypes, strict=True)
+    if of_arrow := [(name, kind.pyarrow_dtype) for name, kind in dtypes if hasattr(kind, "pyarrow_dtype")]:
+        _warn_of_columns(sys.modules["pyarrow"].schema(of_arrow), find_readers)
     slices = (frame.iloc[start : start + SLICE_ROWS] for start in range(0, len(frame), SLICE_ROWS))
     return (dict(zip(names, cells, strict=True)) for rows in slices for cells in _pandas_cells(rows))
 
@@ -109,7 +124,20 @@ def _pandas_cells(frame: Any) -> Iterable[tuple[Any, ...]]:
     return zip(*columns, strict=True) if columns else [()] * len(frame)
 
 
-def _arrow_rows(table: Table) -> Iterator[dict[str, Any]]:
+def _polars_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, Any]]:
+    """Return the rows. Arrow has no integers of 128 bits, and would give the addresses of Python objects."""
+    from tocsin.index.api.suspect_columns import Suspect, describe_misread
+
+    polars, kinds = sys.modules["polars"], {name: str(kind) for name, kind in frame.schema.items()}
+    if not (foreign := [name for name, kind in kinds.items() if kind in ("Object", "Int128", "UInt128")]):
+        return _arrow_rows(frame, find_readers)
+    # An object may have no value at all, which must not fail the events if no subscription reads it.
+    read = [name for name in foreign if describe_misread([Suspect(name, "")], find_readers())]
+    rows = _arrow_rows(frame.with_columns(polars.lit(None).alias(name) for name in foreign), find_readers)
+    return map(dict.__or__, rows, frame[read].iter_rows(named=True)) if read else rows
+
+
+def _arrow_rows(table: Table, find_readers: FindReaders) -> Iterator[dict[str, Any]]:
     import pyarrow as pa
 
     from tocsin.index.api.arrow_values import arrow_rows
@@ -119,5 +147,23 @@ def _arrow_rows(table: Table) -> Iterator[dict[str, Any]]:
         require_distinct(batches.schema.names)
     except UnicodeDecodeError as error:
         raise TocsinError(describe_invalid_name(error)) from None
+    except pa.ArrowInvalid as error:
+        schema = getattr(table, "schema", None)
+        kinds = schema.items() if isinstance(schema, Mapping) else ()
+        column = next((f"the column {name!r:.80}" for name, kind in kinds if "Int128" in str(kind)), "a column")
+        raise TocsinError(f"{column} has a type that Arrow cannot read ({error}); cast it, or drop it") from None
+    _warn_of_columns(batches.schema, find_readers)
     slices = (batch.slice(start, SLICE_ROWS) for batch in batches for start in range(0, len(batch), SLICE_ROWS))
     return (row for rows in slices for row in arrow_rows(rows))
+
+
+def _warn_of_columns(schema: Any, find_readers: FindReaders) -> None:
+    from tocsin.index.api.column_types import arrow_suspects
+    from tocsin.index.api.suspect_columns import describe_misread
+
+    try:
+        suspects = arrow_suspects(schema)
+    except UnicodeDecodeError as error:
+        raise TocsinError(describe_invalid_name(error)) from None
+    for message in describe_misread(suspects, find_readers()) if suspects else ():
+        warnings.warn(message, RuntimeWarning, stacklevel=1)

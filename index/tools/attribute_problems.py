@@ -58,7 +58,7 @@ def find_attribute_problems(expression: Expression, events: Sequence[Event]) -> 
     names = {name for event in events for name in event.attributes}
     names |= {parent for name in names for parent in parents_of(name)}
     problems: dict[str, AttributeProblem] = {}
-    for leaf, scope in _leaves(expression, ()) if events else ():
+    for leaf, scope in scoped_leaves(expression, ()) if events else ():
         tested = _tested_names(leaf, scope)
         # A field that is always null or empty has no attribute, but its name is not a mistake.
         absent = [
@@ -89,16 +89,17 @@ def find_attribute_problems(expression: Expression, events: Sequence[Event]) -> 
 
 def tested_attributes(expression: Expression) -> list[str]:
     """Return the full names of the attributes that an expression reads, from left to right."""
-    return list(dict.fromkeys(name for leaf, scope in _leaves(expression, ()) for name in _tested_names(leaf, scope)))
+    leaves = scoped_leaves(expression, ())
+    return list(dict.fromkeys(name for leaf, scope in leaves for name in _tested_names(leaf, scope)))
 
 
-def _leaves(expression: Expression, scope: tuple[str, ...]) -> Iterator[tuple[Leaf, tuple[str, ...]]]:
+def scoped_leaves(expression: Expression, scope: tuple[str, ...]) -> Iterator[tuple[Leaf, tuple[str, ...]]]:
     """Yield all predicates, nested ones too, each with the arrays to whose elements it applies, outermost first."""
     for node in flat_tree(expression).nodes:
         if is_leaf(node):
             yield node, scope
             for condition in conditions_of(node):
-                yield from _leaves(condition, (*scope, node.attribute) if isinstance(node, Element) else scope)
+                yield from scoped_leaves(condition, (*scope, node.attribute) if isinstance(node, Element) else scope)
 
 
 def _tested_names(leaf: Leaf, scope: tuple[str, ...]) -> list[str]:

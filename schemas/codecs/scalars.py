@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from tocsin.schemas.codecs.flatten import widen
+from tocsin.schemas.functions.numerals import shortest_decimal
 from tocsin.schemas.functions.structure import DecimalRecord
 
 CONNECT_DECIMAL = "org.apache.kafka.connect.data.Decimal"
@@ -42,7 +43,7 @@ def bytes_value(raw: bytes) -> str:
 
 def float_value(number: float) -> float:
     """Return the shortest decimal that rounds to a single-precision float, so that 19.99f equals 19.99."""
-    return float(str(np.float32(number)))
+    return shortest_decimal(np.float32(number))
 
 
 def decimal_value(unscaled: bytes, scale: int) -> int | float | str:

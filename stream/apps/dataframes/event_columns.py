@@ -12,6 +12,7 @@ from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as sf
 from pyspark.sql import types as st
 
+from tocsin.index.api.column_types import SPARK_SHAPES
 from tocsin.index.events.event_block import NO_TIME
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.dataframes.spark_compat import error_condition, without_trailing_zeros
@@ -42,10 +43,14 @@ def event_json(events: DataFrame, json: str | Column | None, columns: Sequence[s
     if isinstance(columns, str):
         raise TypeError(f"columns must be a list of names, such as [{columns!r}]")
     with _unambiguous_names():
-        schema = events.schema if columns is None else events.select(*map(named_column, dict.fromkeys(columns))).schema
-        text = sf.to_json(_json_struct(schema, named_column), JSON_OPTIONS).cast("binary")
+        text = sf.to_json(_json_struct(event_schema(events, columns), named_column), JSON_OPTIONS).cast("binary")
         _ = events.select(text).schema  # Spark Connect would otherwise resolve the names only when the query runs
     return text
+
+
+def event_schema(events: DataFrame, columns: Sequence[str] | None) -> st.StructType:
+    """Return the columns that form the event, under the names that filters see."""
+    return events.schema if columns is None else events.select(*map(named_column, dict.fromkeys(columns))).schema
 
 
 def require_distinct(names: Sequence[str], owner: str) -> None:
@@ -106,7 +111,7 @@ def _json_value(value: Column, kind: st.DataType) -> Column:
     """Prepare a value for ``to_json``, at any depth.
 
     That would write NaN, infinities and intervals as strings, whole decimals with a fraction of zeros, and the keys of
-    maps in their internal form, such as day numbers.
+    maps in their internal form, such as day numbers. It would fail the query for a geometry.
     """
     if _is_plain(kind):
         return value
@@ -125,6 +130,8 @@ def _json_value(value: Column, kind: st.DataType) -> Column:
             return value.cast(st.DayTimeIntervalType()).cast("decimal(25, 6)")  # the unit is that of the last field
         case st.YearMonthIntervalType():
             return _calendar_interval(value, value.cast(st.YearMonthIntervalType()).cast("int"), sf.lit(0), sf.lit(0))
+        case _ if kind.typeName() in SPARK_SHAPES:
+            return sf.lit(None).cast("string")
         case _ if kind.typeName() == _CALENDAR_INTERVAL:
             years, months, days, hours, minutes, seconds = (
                 sf.extract(sf.lit(part), value).cast("double") for part in ("Y", "MON", "D", "H", "M", "S")
@@ -154,4 +161,5 @@ def _is_plain(kind: st.DataType) -> bool:
             return isinstance(kind.keyType, _PLAIN_KEYS) and _is_plain(kind.valueType)
         case st.DecimalType():
             return kind.scale == 0 or kind.precision - kind.scale <= _DOUBLE_DIGITS
-    return not isinstance(kind, (st.FloatType, st.DoubleType, *_INTERVALS)) and kind.typeName() != _CALENDAR_INTERVAL
+    is_recent = kind.typeName() in (_CALENDAR_INTERVAL, *SPARK_SHAPES)
+    return not is_recent and not isinstance(kind, (st.FloatType, st.DoubleType, *_INTERVALS))

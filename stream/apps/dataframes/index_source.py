@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import tempfile
 import uuid
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from os import PathLike
@@ -15,6 +16,7 @@ import msgspec
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader
+from tocsin.index.api.suspect_columns import Suspect, describe_misread
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.storage.directory import ALERT_STATE, AnyPath, IndexDirectory
@@ -44,26 +46,31 @@ class IndexSource:
         Whether the copy is the session's artifact with this name.
     policies
         The number of subscriptions that had an alert policy when the source was created.
+    misread
+        The warnings about the columns that the subscriptions misread at that time.
     """
 
     name: str
     files: dict[str, bytes] = field(default_factory=dict, compare=False, repr=False)
     is_artifact: bool = False
     policies: int = 0
+    misread: Sequence[str] = field(default=(), compare=False)
 
     @classmethod
-    def of(cls, subscriptions: Matcher | AnyPath) -> IndexSource:
+    def of(cls, subscriptions: Matcher | AnyPath, suspects: Sequence[Suspect] = ()) -> IndexSource:
         """Copy a matcher, or check a directory so that a wrong one fails on the driver."""
         if isinstance(subscriptions, Matcher):
-            policies = 0
+            policies, misread = 0, list[str]()
 
             def save(folder: AnyPath) -> None:
                 nonlocal policies
                 subscriptions.save(folder)
                 policies = _count_policies(folder)
+                if suspects:
+                    misread.extend(describe_misread(suspects, IndexLoader(folder).read_segments()))
 
             files = {name: content for name, content in pack(save).items() if not name.endswith(ALERT_STATE)}
-            return cls(uuid.uuid4().hex, files, policies=policies)
+            return cls(uuid.uuid4().hex, files, policies=policies, misread=misread)
         if not isinstance(subscriptions, str | PathLike):
             raise TypeError(
                 f"subscriptions must be a Spark DataFrame, a tocsin.Matcher or an index directory, not "
@@ -71,8 +78,8 @@ class IndexSource:
             )
         root = IndexDirectory.of(subscriptions).root
         address = str(root.absolute() if isinstance(root, Path) else root)  # executors run in other folders
-        IndexLoader(address).load()
-        return cls(address, policies=_count_policies(address))
+        misread = describe_misread(suspects, IndexLoader(address).read_segments())
+        return cls(address, policies=_count_policies(address), misread=misread)
 
     def for_session(self, spark: SparkSession) -> IndexSource:
         """Upload a copy that is too large for a query of Spark Connect, and return the source that refers to it."""

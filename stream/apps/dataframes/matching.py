@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as sf
 
+from tocsin.index.api.column_types import spark_suspects
 from tocsin.index.api.conversion import to_top
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.segments.storage.directory import AnyPath
@@ -16,7 +17,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.stream.apps.dataframes import spark_compat
-from tocsin.stream.apps.dataframes.event_columns import event_json, event_seed, event_time
+from tocsin.stream.apps.dataframes.event_columns import event_json, event_schema, event_seed, event_time
 from tocsin.stream.apps.dataframes.index_source import IndexSource
 from tocsin.stream.apps.dataframes.row_matcher import ERROR, MATCHES, SPARK_RESULT, RowMatcher
 from tocsin.stream.apps.dataframes.subscription_rows import ErrorHandler, build_matcher
@@ -111,7 +112,10 @@ def match(
                 "date; for fixed subscriptions, pass a tocsin.Matcher",
                 stacklevel=2,
             )
-    source = IndexSource.of(subscriptions)
+    suspects = spark_suspects(event_schema(events, columns).jsonValue()) if json is None else []
+    source = IndexSource.of(subscriptions, suspects)
+    for message in source.misread:
+        warnings.warn(message, RuntimeWarning, stacklevel=2)
     if source.policies:
         warnings.warn(
             f"tocsin.spark.match does not apply alert policies, so it returns every match of the subscriptions that "

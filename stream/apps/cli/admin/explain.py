@@ -81,7 +81,8 @@ def explain(
     settings, snapshot = open_snapshot(context, index, version, config, overrides)
     from tocsin.stream.apps.cli.support.inputs.reader import read_event
 
-    event = read_event(_event_file(first, second), settings.limits, event_time(time), records, settings.events.format)
+    file = _event_file(first, second)
+    event = read_event(file, settings.limits, event_time(time), records, settings.events.format, snapshot)
     if second is None:
         _explain_nearest(snapshot, event, limit, json)
     else:

@@ -31,6 +31,7 @@ from tocsin.stream.base.common.wording import format_count, format_score
 if TYPE_CHECKING:
     from rich.table import Table
 
+    from tocsin.index.api.suspect_columns import Readers
     from tocsin.stream.apps.preview.policy_preview import PolicyPreview
     from tocsin.stream.apps.preview.preview_report import PreviewReport
     from tocsin.stream.apps.preview.recent_events import Sample
@@ -102,7 +103,7 @@ def preview(
     with warnings_after_events() as (warn, events):
         text = read_argument(filter_)
         subscription = parse_subscription(text, settings, mode, threshold, policy, read_scope(scope), warn)
-        drawn = draw_sample(events_file, settings, sample, records)
+        drawn = draw_sample(events_file, settings, sample, records, [subscription])
         events += drawn.events
     if subscription.alert is not None and events_file is not None:
         print_warning(
@@ -118,11 +119,16 @@ def preview(
         _print_report(report)
 
 
-def draw_sample(file: str | None, settings: Settings, size: int, records: str | None = None) -> Sample:
+def draw_sample(
+    file: str | None, settings: Settings, size: int, records: str | None = None, readers: Readers = ()
+) -> Sample:
     """Return a random sample of a file's events, or the latest events of the topic. Fail if there are none."""
     from tocsin.stream.apps.cli.support.sample import report_skipped, sample_of_file, sample_of_topic
 
-    sample = sample_of_topic(settings, size) if file is None else sample_of_file(file, settings, size, 0, records)
+    if file is None:
+        sample = sample_of_topic(settings, size)
+    else:
+        sample = sample_of_file(file, settings, size, 0, records, readers)
     report_skipped(sample, settings)
     if not sample.events:
         raise TocsinError("there are no events to match; pass a file of events, or publish some")

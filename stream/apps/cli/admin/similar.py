@@ -73,7 +73,7 @@ def similar(
 
     shared = None
     if events is not None or recent:
-        shared = find_shared_matches(snapshot, wanted, draw_sample(events, settings, sample, records).events)
+        shared = find_shared_matches(snapshot, wanted, draw_sample(events, settings, sample, records, [wanted]).events)
     locations = live_addresses(snapshot)
     found = find_similar(
         with_progress(read_subscriptions(snapshot, locations), len(locations), "comparing"), wanted, limit, shared

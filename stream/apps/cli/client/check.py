@@ -72,7 +72,8 @@ def check(
             text = weigh_subscription(subscription, term_weights)
             weighted = parse_subscription(text, settings, mode, threshold, warn=warn)
             subscription = replace(weighted, scope=subscription.scope)
-        event = read_event(event_file, settings.limits, event_time(time), records, settings.events.format)
+        options = records, settings.events.format, [subscription]
+        event = read_event(event_file, settings.limits, event_time(time), *options)
         events.append(event)
     points = match_subscription(subscription, event)
     typer.echo("no match" if points is None else f"match, score {format_score(as_score(points))}")

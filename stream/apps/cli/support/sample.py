@@ -17,6 +17,7 @@ from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.kafka.formats.decoding import Decoding
 
 if TYPE_CHECKING:
+    from tocsin.index.api.suspect_columns import Readers
     from tocsin.stream.base.config.settings import Settings
 
 __all__ = ["POLL_TIMEOUT_SECONDS", "Sample", "report_skipped", "sample_of_file", "sample_of_topic"]
@@ -29,10 +30,13 @@ NULL_NOTE = (
 )
 
 
-def sample_of_file(name: str, settings: Settings, size: int, seed: int, records: str | None = None) -> Sample:
+def sample_of_file(
+    name: str, settings: Settings, size: int, seed: int, records: str | None = None, readers: Readers = ()
+) -> Sample:
     """Draw a uniform reservoir sample from a file (``-`` for stdin). Events get the current time.
 
     The first invalid records are reported on stderr. ``records`` names the array of events in a JSON file.
+    ``readers`` are the subscriptions that the sample is for.
     """
     rng = random.Random(seed)
     decode, is_tombstone = file_decoder(settings.events.format), Decoding(settings.events.format).is_tombstone
@@ -40,7 +44,7 @@ def sample_of_file(name: str, settings: Settings, size: int, seed: int, records:
     chosen: list[tuple[int, Record, Event]] = []
     seen = refused = tombstones = nulls = 0
     with open_lines(name) as file:
-        for record in RecordReader(file, settings.limits, records=records):
+        for record in RecordReader(file, settings.limits, records=records, readers=readers):
             try:
                 event = decode_record(record, lambda value: decode(value, *options))
             except BadRecord as error:

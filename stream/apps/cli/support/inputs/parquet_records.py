@@ -14,9 +14,12 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from tocsin.index.api.arrow_values import arrow_rows
+from tocsin.index.api.column_types import parquet_suspects
 from tocsin.index.api.invalid_text import InvalidText, describe_invalid_name
+from tocsin.index.api.suspect_columns import Readers, describe_misread
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.inputs.source import Record, Source, oversized
+from tocsin.stream.apps.cli.support.options import print_warning
 
 BATCH_ROWS, BATCH_BYTES = 1024, 16 * 2**20
 """The most rows that are decoded at a time, and their largest estimated size."""
@@ -41,8 +44,11 @@ def _to_text(value: object) -> str | msgspec.Raw:
 _encode = msgspec.json.Encoder(decimal_format="number", enc_hook=_to_text).encode
 
 
-def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record]:
-    """Yield a record for each row. A pipe is copied to a temporary file first, because Parquet is read from its end."""
+def parquet_records(source: Source, limit: int = sys.maxsize, readers: Readers = None) -> Iterator[Record]:
+    """Yield a record for each row, and warn of the columns that the ``readers`` misread.
+
+    A pipe is copied to a temporary file first, because Parquet is read from its end.
+    """
     with ExitStack() as stack:
         file: Any = source.file
         if not source.is_seekable:
@@ -51,6 +57,8 @@ def parquet_records(source: Source, limit: int = sys.maxsize) -> Iterator[Record
         size, number = file.seek(0, 2), 0
         try:
             table = pq.ParquetFile(file, coerce_int96_timestamp_unit="us")
+            for message in describe_misread(parquet_suspects(table), readers):
+                print_warning(f"in {source.name}, {message}")
             total = table.metadata.num_rows
             for row in _rows(file, table, source.name, limit):
                 number += 1

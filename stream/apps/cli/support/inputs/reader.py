@@ -22,6 +22,7 @@ from tocsin.stream.apps.cli.support.json_lines import open_lines
 from tocsin.stream.base.common.text_files import read_document
 
 if TYPE_CHECKING:
+    from tocsin.index.api.suspect_columns import Readers
     from tocsin.schemas.limits import Limits
     from tocsin.schemas.records import Event
 
@@ -63,6 +64,8 @@ class RecordReader:
         The dotted name of the array that holds the records in a JSON file, if they are wrapped in an object.
     expects_many
         Whether a file with a single event is a sign of such a wrapper.
+    readers
+        The subscriptions that the events are for, which decide the warnings about a Parquet file's columns.
 
     Attributes
     ----------
@@ -78,6 +81,7 @@ class RecordReader:
         text_columns: Collection[str] = (),
         records: str | None = None,
         expects_many: bool = True,
+        readers: Readers = None,
     ) -> None:
         self._source = Source(file)
         self._limit = limits.record_bytes
@@ -85,6 +89,7 @@ class RecordReader:
         self._text_columns = text_columns
         self._path = records
         self._expects_many = expects_many
+        self._readers = readers
         self.name = self._source.name
         self.unit = "line"
 
@@ -99,7 +104,7 @@ class RecordReader:
             from tocsin.stream.apps.cli.support.inputs.parquet_records import parquet_records
 
             self._select("a Parquet file", "row")
-            return parquet_records(source, self._limit)
+            return parquet_records(source, self._limit, self._readers)
         if starts_feed(source.head.lstrip()) or (
             source.suffix in _FEED_SUFFIXES and _MARKUP.search(source.head) and not _JSON_START.match(source.head)
         ):
@@ -193,11 +198,16 @@ def file_decoder(format_: str) -> Callable[[bytes, int | None, Limits, bool], Ev
 
 
 def read_event(
-    name: str, limits: Limits, time: int | None = None, records: str | None = None, format_: str = "json"
+    name: str,
+    limits: Limits,
+    time: int | None = None,
+    records: str | None = None,
+    format_: str = "json",
+    readers: Readers = None,
 ) -> Event:
     """Return the only event of a file, or of stdin for ``-``. ``time`` becomes its time, in microseconds."""
     with open_lines(name) as file:
-        reader = RecordReader(file, limits, records=records, expects_many=False)
+        reader = RecordReader(file, limits, records=records, expects_many=False, readers=readers)
         found = iter(reader)
         first = next(found, None)
         if first is None:
