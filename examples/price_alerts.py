@@ -13,6 +13,7 @@ import sqlite3
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
+from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -71,6 +72,12 @@ async def fill_inbox(client: tocsin.AsyncClient, inbox: Inbox) -> None:
         await asyncio.sleep(RETRY_SECONDS)
 
 
+def format_price(price: float) -> str:
+    """Return a price with all its decimal places, and at least two."""
+    exact = f"{Decimal(repr(price)):f}"
+    return exact if len(exact.partition(".")[2]) > 2 else f"{price:.2f}"
+
+
 async def _client_of(request: Request) -> Any:
     return request.app.state.client
 
@@ -99,7 +106,7 @@ async def watch(client: Client, user: User, product: Name, limit: Price) -> tocs
         tocsin.bind_filter("price <= :limit", limit=limit),
         # Other products neither match nor end a run. A bound value stays a value, whatever quotes it contains.
         scope=tocsin.bind_filter("product = :product and shop exists", product=product),
-        labels={"user": user, "product": product, "limit": f"{limit:.2f}"},
+        labels={"user": user, "product": product, "limit": format_price(limit)},
         alert=policy,
         wait=True,
     )

@@ -51,6 +51,12 @@ def test_a_new_limit_notifies_again_and_the_same_one_does_not(web):
     assert inbox(web, "first", 2) == [("25.00", "firing"), ("10.00", "firing")]
 
 
+def test_a_small_limit_keeps_its_digits(web):
+    assert watch(web, "first", 0.00000644).status_code == 200
+    report(web, 0.000006)
+    assert inbox(web, "first", 1) == [("0.00000644", "firing")]
+
+
 def test_other_products_and_users_stay_apart(web):
     for user, limit, product in (("first", 25, "kettle"), ("second", 999, HOSTILE), ("second", 5, "kettle")):
         watch(web, user, limit, product)

@@ -14,7 +14,7 @@ ROOT = Path(__file__).parents[3]
 REFERENCE = ROOT / "docs" / "api.md"
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/python-api.md", "docs/tenants.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/python-api.md", "docs/tenants.md", "docs/prices.md"])
 def test_each_expression_has_the_value_in_the_comment_below_it(page, tmp_path, monkeypatch):
     source = "".join(re.findall(r"^```python\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL))
     lines, scope, compared = [*source.splitlines(), ""], {}, 0

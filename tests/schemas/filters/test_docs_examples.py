@@ -1,4 +1,4 @@
-"""Every example in the pages on filters and text search, and in ``tests/data/filter-examples.md``, holds."""
+"""Every example in the pages on filters, text search and prices, and in ``tests/data/filter-examples.md``, holds."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tocsin.schemas.semantics.reference import oracle
 pytestmark = pytest.mark.core
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = "".join((DOCS / name).read_text(encoding="utf-8") for name in ("filters.md", "text-search.md"))
+PAGE = "".join((DOCS / name).read_text(encoding="utf-8") for name in ("filters.md", "text-search.md", "prices.md"))
 MORE = (Path(__file__).parents[2] / "data" / "filter-examples.md").read_text(encoding="utf-8")
 
 

@@ -78,6 +78,6 @@ def check_timeline(subscription, table):
     both.put("s", json.loads(subscription))
     for row in table.splitlines():
         time, event, shown = (cell.strip(" `") for cell in row.split("|")[1:4])
-        minute = int(time[:2]) * 60 + int(time[3:])
+        minute = int(time[:2]) * 60 + int(time[3:5]) + 24 * 60 * time.endswith("next day")
         alerts = both.advance(minute) if event == "no event" else both.notify([json.loads(event)], [minute])
         assert [alert.status for alert in alerts] == shown.split(), row
