@@ -68,9 +68,10 @@ def test_an_exported_column_gets_a_warning(frame, tmp_path):
         assert "warning" not in run_command(command, "n = 1", str(file)).stderr
 
 
-def test_a_geometry_does_not_fail_the_query(spark):
-    if not hasattr(sf, "st_geomfromwkb") or spark.conf.get("spark.sql.geospatial.enabled", "false") != "true":
-        pytest.skip("this Spark has no geometries")
+@pytest.mark.skipif(not hasattr(sf, "st_geomfromwkb"), reason="this Spark has no geometries")
+def test_a_geometry_does_not_fail_the_query(spark, request):
+    spark.conf.set("spark.sql.geospatial.enabled", "true")
+    request.addfinalizer(lambda: spark.conf.unset("spark.sql.geospatial.enabled"))
     shape = "st_geomfromwkb(X'0101000000000000000000F03F0000000000000040')"
     shapes = spark.sql(f"SELECT {shape} AS place, array({shape}) AS places, 1 AS n")
     assert match(shapes, matcher_of("n = 1")).select("matches").first().matches
