@@ -11,6 +11,7 @@ from difflib import get_close_matches
 from typing import Final
 
 from tocsin.schemas.filters.error_context import ErrorContext, quote_for_message
+from tocsin.schemas.filters.operands import MIN_SIMILARITY
 from tocsin.schemas.filters.tokens import (
     ABSENT,
     COMPARISONS,
@@ -30,9 +31,6 @@ from tocsin.schemas.functions.derived import USE_AGE
 
 Diagnosis = tuple[str, str] | tuple[str, str, int] | None
 """A hint's result: the reason code, the message and, if the error is not at the offending token, its offset."""
-
-MIN_SIMILARITY: Final = 0.65
-"""The minimum difflib similarity for a suggestion: "inn" suggests "in", but "an" does not."""
 
 _KEYWORDS: Final = RESERVED_WORDS | NON_RESERVED_WORDS
 _ENDS: Final = ("$END", "AND", "OR", "RPAR", "COMMA")

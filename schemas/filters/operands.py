@@ -28,6 +28,9 @@ OPERATORS: Final = {word.replace("_", ""): meant for word, meant in FOREIGN_KEYW
 }
 """Operators that users may mistake for functions, keyed by name without spaces or underscores."""
 
+MIN_SIMILARITY: Final = 0.65
+"""The minimum difflib similarity for suggesting a keyword: "inn" suggests "in", but "an" does not."""
+
 
 class FunctionCall(NamedTuple):
     """One function applied to an attribute: the tokens of its name and its arguments, or else a second attribute."""
