@@ -15,6 +15,9 @@ from tocsin.index.api.suspect_columns import Suspect
 SPARK_SHAPES: Final = ("geometry", "geography")
 """The types of Spark that have no JSON."""
 
+_PLAIN: Final = {pa.type_for_alias(name).id for name in ("bool", "int32", "int64", "double", "string", "timestamp[s]")}
+"""Common types that need no closer look, which would slow the matching of small tables."""
+
 _CONVERT: Final = "convert it to a string, a number or a struct"
 _VARIANT: Final = (
     "is a stored VARIANT, whose fields cannot be read; select them as columns, as with Spark's variant_get, or use "
@@ -42,7 +45,8 @@ _SPARK_CONVERTED: Final = re.compile(
 
 def arrow_suspects(schema: pa.Schema) -> list[Suspect]:
     """Return the suspects of a table, including those that only Spark's metadata tells of."""
-    suspects = [suspect for field in schema for suspect in _of_field(field.name, field)]
+    unusual = (field for field in schema if field.metadata or field.type.id not in _PLAIN)
+    suspects = [suspect for field in unusual for suspect in _of_field(field.name, field)]
     with suppress(*_DAMAGED):
         fields = msgspec.json.decode((schema.metadata or {})[_SPARK_SCHEMA])["fields"]
         kept = {field.name for field in schema if not pa.types.is_temporal(field.type)}  # the metadata outlives a cast
