@@ -6,7 +6,9 @@ import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, cast
+from uuid import UUID
 
 import msgspec
 import numpy as np
@@ -68,7 +70,7 @@ def iterate_rows(
     return cast(Iterable[Item], items)
 
 
-def list_cells(array: Any) -> list[Any]:
+def list_cells(array: Any, name: str = "") -> list[Any]:
     """Return the items of a pandas array. Those of an Arrow type are converted as in an Arrow table."""
     kind = array.dtype
     if hasattr(kind, "pyarrow_dtype") or getattr(kind, "storage", None) in ("pyarrow", "pyarrow_numpy"):
@@ -131,8 +133,14 @@ def _polars_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, An
     polars, kinds = sys.modules["polars"], {name: str(kind) for name, kind in frame.schema.items()}
     if not (foreign := [name for name, kind in kinds.items() if kind in ("Object", "Int128", "UInt128")]):
         return _arrow_rows(frame, find_readers)
-    # An object may have no value at all, which must not fail the events if no subscription reads it.
-    read = [name for name in foreign if describe_misread([Suspect(name, "")], find_readers())]
+
+    def is_needed(name: str) -> bool:
+        """Another object may have no value, so it is left out unless it is read. The search for a reader is slow."""
+        if kinds[name] != "Object" or set(map(type, frame[name].to_list())) <= {UUID, NoneType}:
+            return True
+        return bool(describe_misread([Suspect(name, "")], find_readers()))
+
+    read = list(filter(is_needed, foreign))
     rows = _arrow_rows(frame.with_columns(polars.lit(None).alias(name) for name in foreign), find_readers)
     return map(dict.__or__, rows, frame[read].iter_rows(named=True)) if read else rows
 

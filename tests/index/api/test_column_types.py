@@ -15,6 +15,7 @@ import pytest
 
 import tocsin
 from tocsin.index.api import suspect_columns
+from tocsin.index.api.tables import iterate_rows
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.scalars import float_value
 from tocsin.stream.apps.cli.support.inputs.reader import RecordReader
@@ -179,3 +180,10 @@ def test_the_types_of_polars_that_arrow_lacks_give_their_values():
         outcome(frame, "odd = 1")
     with pytest.raises(tocsin.TocsinError, match="the column 'v' has a type that Arrow cannot read"):
         outcome(pl.DataFrame({"v": pl.Series([[1]], dtype=pl.List(pl.Int128))}), "v = 1")
+
+
+def test_uuids_and_long_integers_of_polars_need_no_search_of_the_subscriptions():
+    pl = pytest.importorskip("polars")
+    frame = pl.DataFrame({"id": [KEY, None], "big": pl.Series([2**100, None], dtype=pl.Int128)})
+    rows = iterate_rows(frame, lambda: pytest.fail("the subscriptions were searched"))
+    assert list(rows) == [{"id": KEY, "big": 2**100}, {"id": None, "big": None}]
