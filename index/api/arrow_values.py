@@ -5,8 +5,9 @@ Arrow's own conversion needs pandas for nanoseconds, and raises for a time outsi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
 from itertools import islice
 from typing import Any, Final
 
@@ -26,22 +27,18 @@ _INDIRECT: Final = (pa.DictionaryScalar, pa.UnionScalar, pa.RunEndEncodedScalar)
 
 def arrow_rows(batch: pa.RecordBatch) -> list[dict[str, Any]]:
     """Return the rows of a batch, converted one column at a time."""
-    require_distinct(batch.schema.names, "table or a struct in it")
-    columns = []
-    for number, field in enumerate(batch.schema):
-        with naming_column(field.name, field.type):
-            columns.append(arrow_values(batch.column(number)))
-    return _objects(batch.schema.names, columns, batch.num_rows)
+    require_distinct(names := batch.schema.names, "table or a struct in it")
+    columns = [column_values(name, partial(batch.column, number)) for number, name in enumerate(names)]
+    return _objects(names, columns, batch.num_rows)
 
 
-@contextmanager
-def naming_column(name: str, kind: pa.DataType) -> Iterator[None]:
-    """Turn Arrow's errors into a `TocsinError`. For a type without a Python class, it raises KeyError."""
+def column_values(name: str, get_array: Callable[[], pa.Array | pa.ChunkedArray]) -> list[Any]:
+    """Like `arrow_values`, but raise a `TocsinError` that names the column if Arrow cannot give its values."""
     try:
-        yield
-    except (pa.ArrowException, KeyError, OverflowError) as error:
+        return arrow_values(get_array())
+    except (pa.ArrowException, KeyError, OverflowError) as error:  # KeyError is for a type without a Python class
         raise TocsinError(
-            f"the column {name!r:.80} of the type {kind!s:.80} cannot be read; cast it to another type, or drop it"
+            f"the column {name!r:.80} has a type that cannot be read; cast it to another type, or drop it"
         ) from error
 
 

@@ -74,9 +74,9 @@ def list_cells(array: Any, name: str = "") -> list[Any]:
     """Return the items of a pandas array. Those of an Arrow type are converted as in an Arrow table."""
     kind = array.dtype
     if hasattr(kind, "pyarrow_dtype") or getattr(kind, "storage", None) in ("pyarrow", "pyarrow_numpy"):
-        from tocsin.index.api.arrow_values import arrow_values
+        from tocsin.index.api.arrow_values import column_values
 
-        cells = arrow_values(array.__arrow_array__())
+        cells = column_values(name, array.__arrow_array__)
         if isinstance(kind.na_value, float):  # unlike None, NaN is an empty cell in any column of subscriptions
             return [kind.na_value if cell is None else cell for cell in cells]
         return cells
@@ -122,7 +122,7 @@ def _pandas_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, An
 
 
 def _pandas_cells(frame: Any) -> Iterable[tuple[Any, ...]]:
-    columns = [list_cells(column.array) for _, column in frame.items()]
+    columns = [list_cells(column.array, str(name)) for name, column in frame.items()]
     return zip(*columns, strict=True) if columns else [()] * len(frame)
 
 

@@ -151,8 +151,17 @@ def test_a_type_that_pyarrow_has_no_class_for_is_named():
     array = (ctypes.c_void_p * 10)()
     pa.record_batch({"v": pa.array([14], pa.int32())})._export_to_c(ctypes.addressof(array))
     events = pa.RecordBatchReader.from_batches(schema, [pa.RecordBatch._import_from_c(ctypes.addressof(array), schema)])
-    with pytest.raises(tocsin.TocsinError, match="the column 'v' of the type month_interval cannot be read"):
+    with pytest.raises(tocsin.TocsinError, match="the column 'v' has a type that cannot be read"):
         outcome(events, "v.months = 14")
+
+
+def test_an_arrow_column_of_pandas_that_cannot_be_read_is_named():
+    def union(array):
+        return pa.UnionArray.from_sparse(pa.array([0], pa.int8()), [array])
+
+    nested = union(pa.ListArray.from_arrays([0, 1], union(pa.array([1]))))
+    with pytest.raises(tocsin.TocsinError, match="the column 'v' has a type that cannot be read"):
+        outcome(pd.DataFrame({"v": pd.arrays.ArrowExtensionArray(nested)}), "v = 1")
 
 
 @pytest.mark.parametrize("value", [pd.Period("2020-01"), pd.Interval(0, 1), 1j])
