@@ -10,6 +10,7 @@ from tocsin.schemas.alerts import AlertPolicy, converted_attribute
 from tocsin.schemas.expression import And, Compare, Derive, Exists, Expression, In, Leaf, Not, Or, Range
 from tocsin.schemas.functions.derived import FUNCTIONS
 from tocsin.schemas.functions.instants import to_datetime
+from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.structure import fields_at, items_of
 from tocsin.schemas.predicates import chains_of, inputs_of, iterate_leaves, names_of
 from tocsin.schemas.records import Event
@@ -155,12 +156,14 @@ def _converted(expression: Expression) -> set[str]:
 
 
 def _read_as_numbers(expression: Expression) -> set[str]:
-    """Return the attributes that a filter orders, calculates with, or compares with a number."""
+    """Return the attributes that a filter orders as numbers, calculates with, or compares with a number."""
 
     def needs_number(leaf: Leaf) -> bool:
         if isinstance(leaf, Compare):
             return leaf.relation in ("lt", "le", "gt", "ge")
-        return isinstance(leaf, Range) or any(type(value) in (int, float) for value in getattr(leaf, "values", ()))
+        if isinstance(leaf, Range):  # a bound such as 'A' or a time is meant as text
+            return any(to_number(bound) is not None for bound in (leaf.gt, leaf.ge, leaf.lt, leaf.le))
+        return any(type(value) in (int, float) for value in getattr(leaf, "values", ()))
 
     return {
         name

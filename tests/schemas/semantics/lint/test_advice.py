@@ -163,6 +163,7 @@ def test_only_an_end_at_the_start_of_1970_gets_a_warning(fields):
             ("to_number(p) > 9", {"on_change": True, "until": until})
             for until in ("to_number(p) < 8", "p not exists", "p = 'n/a'", "q < 8", "to_number(p) < 8 or p < 8")
         ),
+        ("to_number(p) > 9", {"on_change": True, "until": "p between 'A' and 'Z'"}),
         ("p exists", {"changed": "to_number(p)"}),
         ("p exists", {"sum": "to_number($headers.n)", "over": 1, "within": "1h"}),
     ],
