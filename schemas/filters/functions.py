@@ -56,6 +56,10 @@ UNSUPPORTED_FUNCTIONS: Final = {
         ("date", "datetime", "time", "timestamp", "to_date", "to_timestamp", "date_trunc"),
         "compare times directly, as in created >= time '2026-05-01'",
     ),
+    **dict.fromkeys(
+        ("unix_timestamp", "unix_seconds", "unix_millis", "unix_micros", "to_unixtime", "to_unix_timestamp"),
+        "no function turns a time into a number; write created >= time '2026-05-01', or use age(created)",
+    ),
     **dict.fromkeys(CURRENT_TIMES, USE_AGE),
     "near": "write text has 'storm' within 5 words of 'warning'",
     **dict.fromkeys(STATEMENT_STARTS, "a filter is only the condition, so remove this word"),

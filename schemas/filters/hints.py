@@ -248,8 +248,7 @@ def _name_as_value(context: ErrorContext) -> Diagnosis:
         return (
             "filter.syntax",
             f"{quote_for_message(context.found)} is not a valid value; nothing equals NaN, and an unbounded range "
-            "needs only one "
-            "bound",
+            "needs only one bound",
         )
     inside = context.found if context.bare_word else context.found[1:-1]
     return (
@@ -283,8 +282,7 @@ def _name_without_quotes(context: ErrorContext) -> Diagnosis:
         return (
             "filter.syntax",
             f"{quote_for_message(word[0])} is neither a number nor an unquoted name; put a name that starts with a "
-            "digit in "
-            f'double quotes ("{word[0]:.80}"), and a version, date or code in single quotes',
+            f'digit in double quotes ("{word[0]:.80}"), and a version, date or code in single quotes',
         )
     return (
         "filter.syntax",

@@ -88,6 +88,7 @@ def test_following_the_advice_gives_the_intended_filter(mistake, advice, followe
             (f"{name}(a) > 1", "did you mean")
             for name in ("min", "avg", "lowest", "concat", "millisecond", "to_string")
         ),
+        *((f"{name}(a) > 1", "from_epoch") for name in ("unix_timestamp", "to_unixtime", "UNIX_MILLIS")),
         ("extract(doy from a) = 1", "did you mean"),
         ("hour(a, 'America/Boston') = 1", "did you mean"),
         ("a > min(b)", "field("),
