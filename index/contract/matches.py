@@ -55,8 +55,7 @@ class MatchRows(NamedTuple):
 class Matches:
     """The matches of a block, grouped by event and ordered by descending score, then by ascending ordinal.
 
-    Scores can be run-length encoded. Many matches of an event often have the same score, and a match then takes 4 bytes
-    instead of the 16 of `MatchRows`.
+    An engine may run-length encode the scores. Those of this package give one score per match.
 
     Attributes
     ----------

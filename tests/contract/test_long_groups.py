@@ -87,8 +87,8 @@ OVERRIDES = {
     "small hit buffer": (scratch, "HIT_BUFFER_WORDS", 32 * 40),
     "small selection buffer": (sparse_events, "SELECTION_CAPACITY", 20),
     "chunk bitset": (workspace, "LARGE_MASK_BYTES", 0),
-    "dense collection only": (collector, "MIN_EVENTS_PER_ORDINAL", 0),
-    "no dense collection": (collector, "MIN_EVENTS_PER_ORDINAL", 1e9),
+    "collection of sorted hits": (collector, "MIN_SHARED_EVENTS", -1e9),
+    "collection of single matches": (collector, "MIN_SHARED_EVENTS", 1e9),
 }
 
 

@@ -13,11 +13,11 @@ import numpy as np
 import numpy.typing as npt
 
 from tests.fuzz.reference import Reference
+from tests.support.candidates import candidates
 from tests.support.searchers import small_buffers
 from tests.support.shuffled import ShuffledEngine
 from tocsin.index.contract.engine import Parts
 from tocsin.index.contract.matches import MatchRows
-from tocsin.index.engines.block.candidates import candidates
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matcher import BlockMatcher
 from tocsin.index.engines.block.matching.chunks.spans import Words

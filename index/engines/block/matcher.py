@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import cached_property, partial
 from typing import Literal
 from weakref import WeakKeyDictionary
@@ -26,10 +26,7 @@ from tocsin.index.engines.block.format.layout import (
 from tocsin.index.engines.block.matching.chunks.event_order import ChunkPlanner
 from tocsin.index.engines.block.matching.chunks.spans import DEFAULT_WIDTHS, Words
 from tocsin.index.engines.block.matching.collect import few
-from tocsin.index.engines.block.matching.evaluation import groups
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists
-from tocsin.index.engines.block.matching.traversal.buffers import TOUCHED
-from tocsin.index.engines.block.matching.traversal.context import MatchContext
 from tocsin.index.engines.block.matching.traversal.workspace import SegmentArrays
 from tocsin.index.engines.block.searching.block_searcher import BlockSearcher, Deletions, OpenSegment
 from tocsin.index.engines.block.translation.segment_tables import SegmentTables
@@ -160,14 +157,6 @@ class BlockMatcher:
         if matches is None:
             return self._match_halves(block, dead, most, floor)
         return _truncate(matches, block.top) if block.top_range[1] > MAX_TOP_K else matches
-
-    def iter_chunks(self, block: EventBlock) -> Iterator[tuple[Int64s, MatchContext, int]]:
-        """Yield each chunk's events, its match context and its number of selected groups, without top-k pruning."""
-        searcher = Searcher()  # not from the pool, because the caller may leave a chunk open
-        own = self.open_searcher(searcher, self._deletions.latest[0])
-        for events, context in own.open_chunks(_load(searcher, block)):
-            lanes, touched = (0,) * context.chunk.masks.shape[1], context.buffers.progress.item(TOUCHED)
-            yield events, context, groups.select_groups(lanes, context, touched)
 
     def _match_halves(self, block: EventBlock, dead: UInt32s | None, most: int | None, floor: Int64s | None) -> Matches:
         """Match a block for which the side indexes find too many true predicates at once."""

@@ -13,16 +13,15 @@ import numpy as np
 
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.contract.matches import Matches
-from tocsin.index.engines.block.format.layout import Int64s, UInt32s
+from tocsin.index.engines.block.format.layout import UInt32s
 from tocsin.index.engines.block.matching.chunks.event_order import ChunkPlanner, EventOrder, identity_order
 from tocsin.index.engines.block.matching.chunks.spans import Span, Words, narrowest_width, spans
-from tocsin.index.engines.block.matching.collect.results import Part, SortedPart, write_matches
+from tocsin.index.engines.block.matching.collect.results import Part, write_matches
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists
 from tocsin.index.engines.block.matching.evaluation.sparse_eval import UNLISTED
-from tocsin.index.engines.block.matching.traversal import steps
 from tocsin.index.engines.block.matching.traversal.context import MatchContext
 from tocsin.index.engines.block.matching.traversal.workspace import SegmentArrays, with_fields
-from tocsin.index.engines.block.searching.chunk_steps import ChunkSteps, enlarge_context
+from tocsin.index.engines.block.searching.chunk_steps import ChunkSteps
 from tocsin.index.engines.block.searching.routes import Route, divide_by_route
 from tocsin.index.engines.block.searching.scratch import SharedScratch
 from tocsin.index.engines.block.translation.kernels import FULL
@@ -121,7 +120,7 @@ class BlockSearcher:
             found = chunk.finish(searcher, chunk.program.run(), most)
             parts += found
             if most is not None:
-                most -= sum(map(_count_matches, found))
+                most -= sum(len(part.matches) for part in found)
                 if most < 0:
                     raise TooManyMatches
         return write_matches(parts, order)
@@ -135,18 +134,6 @@ class BlockSearcher:
             is_complete = status == DONE or self._resume_translation(request, status)
         self._translator.charge_hits(self.scratch.translation)
         return self.segment.planner.order(self.scratch.translation.block, self.segment.chunk_sizes)
-
-    def open_chunks(self, request: Request) -> Iterator[tuple[Int64s, MatchContext]]:
-        """Yield the events of each chunk, and its context with filled masks."""
-        searcher, order = request.searcher, self.plan(request)
-        for span in self._enter_chunks(searcher, order):
-            context = self._context(span.words)
-            while steps.begin_chunk(
-                context.value, self.scratch.translated.value, searcher.query.value, int(self._always_sort), 0
-            ):
-                enlarge_context(searcher, self.scratch, context)
-            yield order.event[span.first : span.stop], context.value
-            steps.end_chunk(context.value)
 
     def _enter_chunks(self, searcher: Searcher, order: EventOrder) -> Iterator[Span]:
         """Make each chunk the query's current one in turn, and then the whole block again, for the next segment."""
@@ -210,7 +197,3 @@ class BlockSearcher:
             context = self.scratch.workspace.context(self.segment.arrays, self._term_bits, self._lists, words)
             self._contexts[words] = Slot(context)
         return self._contexts[words]
-
-
-def _count_matches(part: Part) -> int:
-    return len(part.matches) if isinstance(part, SortedPart) else int(part.counts.sum())

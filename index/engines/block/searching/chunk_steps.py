@@ -7,7 +7,7 @@ import numpy as np
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.contract.matches import Matches
 from tocsin.index.engines.block.matching.collect.collector import Collector
-from tocsin.index.engines.block.matching.collect.results import Part, SortedPart
+from tocsin.index.engines.block.matching.collect.results import Part
 from tocsin.index.engines.block.matching.collect.steps import write_heaps, write_hits
 from tocsin.index.engines.block.matching.sorting.match_sort import sort_matches
 from tocsin.index.engines.block.matching.traversal import steps
@@ -80,7 +80,7 @@ class ChunkSteps:
                 return self._collect_hits(first, events, most)
             if pause.status == steps.MANY_IN_HEAPS:
                 rows = sort_matches(self._subscriptions, [heap_runs(self._scratch.heaps(self._words).value)])
-                return [SortedPart(first, rows.matches(events))]
+                return [Part(first, rows.matches(events))]
             if pause.status == steps.SMALL_HEAPS:
                 self._enlarge_heaps(searcher, events)
             else:
@@ -89,7 +89,7 @@ class ChunkSteps:
         found = searcher.found.value
         count = found.begin.item(events)
         matches = Matches(found.begin[: events + 1].copy(), found.ordinal[:count].copy(), found.score[:count].copy())
-        return [SortedPart(first, matches)]
+        return [Part(first, matches)]
 
     def _enlarge_heaps(self, searcher: Searcher, events: int) -> None:
         start = self._scratch.heaps(self._words).value.start[: events + 1]

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support import candidates as reached
 from tests.support.planning import one_heap, planned
 from tests.support.searchers import use_new_searchers
 from tests.support.strategies import events, rich_events, rich_subscriptions, subscriptions
-from tocsin.index.engines.block import candidates as reached
 from tocsin.index.engines.block import matcher as matching
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matcher import BlockMatcher
@@ -117,10 +117,10 @@ def test_sorting_hits_and_sorting_single_matches_agree(population: list[Subscrip
     engine, block = BlockEngine(), EventBlock.from_events(few * 30)
     parts = engine.build(population)
     found = []
-    for many, max_few in ((0, 0), (np.inf, 0), (0, 64 * 8)):
+    for many, max_few in ((-np.inf, 0), (np.inf, 0), (0, 64 * 8)):
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr("tocsin.index.engines.block.matching.collect.few.MAX_MATCHES", max_few)
-            patch.setattr(collector, "MIN_EVENTS_PER_ORDINAL", many)
+            patch.setattr(collector, "MIN_SHARED_EVENTS", many)
             found.append([column.tolist() for column in engine.open(parts).match(block).rows()])
     assert found[0] == found[1] == found[2]
 

@@ -4,6 +4,8 @@ A group of postings is read once per chunk that reaches it, so clustering simila
 sorted by an attribute that most groups constrain, most groups are reached by only one or two chunks. A cost model picks
 that attribute from a sample of the postings and the block's predicate frequencies. If every chunk reaches most groups
 in any order, it picks larger chunks instead. The plan never changes the matches.
+
+Blocks of thousands of events need this against 100,000 ranges or more, whose postings do not fit in the cache.
 """
 
 from __future__ import annotations

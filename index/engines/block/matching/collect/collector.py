@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from tocsin.index.engines.block.matching.collect.dense import collect_dense
-from tocsin.index.engines.block.matching.collect.results import Part, SortedPart
-from tocsin.index.engines.block.matching.collect.sparse import collect_sparse
+from tocsin.index.engines.block.matching.collect.hit_order import collect_hits
+from tocsin.index.engines.block.matching.collect.results import Part
 from tocsin.index.engines.block.matching.sorting.match_sort import MatchPartitioner, sort_matches
 from tocsin.index.engines.block.matching.traversal.buffers import SCORED, WRITTEN
 from tocsin.index.engines.block.matching.traversal.context import MatchContext
@@ -19,8 +18,8 @@ from tocsin.index.engines.block.matching.traversal.hits import (
 )
 from tocsin.index.engines.block.matching.traversal.steps import Width, score_buffer
 
-MIN_EVENTS_PER_ORDINAL = 2.5
-"""Dense collection pays if the matched subscriptions average this many events. With fewer, each event sorts its own."""
+MIN_SHARED_EVENTS, MIN_SHARE = 1.5, 1 / 256
+"""Sorting the hits pays if the matched subscriptions average this many events, plus this share of the chunk's."""
 
 
 class Collector:
@@ -86,20 +85,17 @@ class Collector:
         parts = self._collect_hits() if self._size else []
         if self._partitioner is not None:
             rows = sort_matches(self._context.ordinal_lists.subscriptions, [self._partitioner.runs()])
-            parts.append(SortedPart(self._first, rows.matches(self._events)))
+            parts.append(Part(self._first, rows.matches(self._events)))
         return parts
 
     def _collect_hits(self) -> list[Part]:
-        """Collect the hits densely or sparsely, or expand them into single matches."""
+        """Sort the hits if events share them, or else expand them into single matches."""
         hits, size, events = self._hits, self._size, self._events
-        first, ordinal_lists, buffers = self._first, self._context.ordinal_lists, self._context.buffers
-        ordinal_count = int(sum_ordinals(hits.ref, size, ordinal_lists.start))
-        is_shared = self._matches >= MIN_EVENTS_PER_ORDINAL * ordinal_count
-        if not is_shared and (part := collect_sparse(hits, size, ordinal_lists, buffers.selections, first, events)):
-            return [part]
+        ordinal_lists, buffers = self._context.ordinal_lists, self._context.buffers
+        ordinals = int(sum_ordinals(hits.ref, size, ordinal_lists.start))
         make_all_dense(self._lanes, hits, size, buffers.selections)
-        if is_shared:
-            return [collect_dense(hits, size, ordinal_count, ordinal_lists, first, events)]
+        if self._matches >= (MIN_SHARED_EVENTS + MIN_SHARE * events) * ordinals:
+            return [Part(self._first, collect_hits(hits, size, ordinal_lists, ordinals, self._matches, events))]
         singles = SingleMatches.of(self._matches)
         count = expand_hits(self._lanes, ordinal_lists, hits, size, buffers.scored, singles, 0)
         self._add_singles(singles, count)

@@ -1,6 +1,6 @@
 """Collects a chunk that has few matches without leaving compiled code.
 
-The other ways to collect matches take less time per match, but they allocate and sort with NumPy.
+Single events and small blocks need this. `collector` takes less time per match, but allocates and sorts with NumPy.
 """
 
 from __future__ import annotations

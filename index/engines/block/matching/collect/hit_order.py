@@ -1,8 +1,7 @@
-"""Sorts a chunk's hits by descending score and ascending ordinal.
+"""Sorts a chunk's hits once, so that every event receives its matches in their final order.
 
-The sort key packs the distance from the highest score, the ref and the hit's index into one int64. A hit with an
-ordinal list gets one key per live member, and these share its mask. Hits with the same subscription and score, which
-the copies of a clause produce, become one entry; their masks are ORed when they are read.
+The masks of the sorted hits are transposed, which gives each event a bitmap of its hits. Events that share thousands of
+matches need this where no `Match` object is made: in the job, and under alert policies that suppress most of them.
 """
 
 from __future__ import annotations
@@ -11,144 +10,123 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tocsin.index.contract.matches import Matches
 from tocsin.index.engines.block.format.layout import Int32s, Int64s
-from tocsin.index.engines.block.matching.collect.transpose import TILES_PER_LINE
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists, is_deleted, list_bounds
 from tocsin.index.engines.block.matching.sorting.match_sort import score_bits
+from tocsin.index.engines.block.matching.traversal.hits import Hits
 from tocsin.index.engines.block.simd import allocation
-from tocsin.index.primitives.jit.kernel import bundle, kernel
+from tocsin.index.engines.block.simd.bits import clear_lowest_bit, lowest_bit
+from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 
 @bundle
-class SortedHits(NamedTuple):
-    """One entry per distinct (score, subscription), by descending score and ascending ref.
-
-    Attributes
-    ----------
-    hit, begin
-        int32, int32 [entries + 1]: entry i combines the hits ``hit[begin[i] : begin[i + 1]]``.
-    ref, score
-        int32, int64 [entries], readable up to the next multiple of 64 entries.
-    multi_clause
-        The number of entries whose subscription has other clauses.
-    """
+class _SortedHits(NamedTuple):
+    """Each hit once for each of its live subscriptions, by descending score and ascending ref."""
 
     hit: Int32s
-    begin: Int32s
     ref: Int32s
     score: Int64s
-    multi_clause: int
 
 
-def words_for_hits(hits: int) -> int:
-    """Return the length in words of a bitmap of ``hits`` bits, rounded up to whole cache lines."""
-    return -(-hits // (64 * TILES_PER_LINE)) * TILES_PER_LINE
+def collect_hits(hits: Hits, size: int, lists: OrdinalLists, ordinals: int, matches: int, events: int) -> Matches:
+    """Return the distinct matches of the first ``size`` hits, which must be dense, in a chunk of this many ``events``.
 
-
-def sort_hits(refs: Int32s, scores: Int64s, ordinal_count: int, ordinal_lists: OrdinalLists) -> SortedHits:
-    """Sort hits by their scores and refs. ``ordinal_count`` sums their ordinals, including deleted ones.
-
-    The hits of each ordinal list must already be disjoint, because the multi-clause flag of list members is dropped.
+    ``ordinals`` and ``matches`` bound the numbers of the hits' subscriptions and of their matches.
     """
-    size, ref_bits, index_bits = len(refs), (2 * ordinal_lists.subscriptions).bit_length(), len(refs).bit_length()
-    max_score, width, shift = score_bits(scores, size)
-    if width + ref_bits + index_bits > 63:
-        return _sort_wide(refs, scores, ordinal_count, ordinal_lists)
-    capacity = 64 * words_for_hits(ordinal_count)
-    ref, score = allocation.empty(capacity, np.int32), allocation.empty(capacity, np.int64)
-    key = allocation.empty(ordinal_count, np.int64)
-    n = pack(refs, scores, ordinal_lists, max_score, shift, ref_bits, index_bits, key)
-    key[:n].sort()
-    hit, begin = allocation.empty(n, np.int32), allocation.empty(n + 1, np.int32)
-    size, multi_clause = map(int, unpack(key[:n], max_score, shift, ref_bits, index_bits, hit, begin, ref, score))
-    return SortedHits(hit, begin[: size + 1], ref[:size], score[:size], multi_clause)
+    ordered = _sort_hits(hits, size, lists, ordinals)
+    begin, last_event = np.zeros(events + 1, np.int64), np.zeros(lists.subscriptions, np.int32)
+    ordinal, score = allocation.unaligned(matches, np.int32), allocation.unaligned(matches, np.int64)
+    tile, bitmaps = np.empty(64, np.uint64), np.empty((64, -(-len(ordered.hit) // 64)), np.uint64)
+    for first in range(0, events, 64):
+        _fill_bitmaps(hits.mask, first // 64, ordered.hit, tile, bitmaps)
+        _write_matches(ordered, bitmaps, first, last_event, begin, ordinal, score)
+    return Matches(begin, ordinal[: begin[-1]], score[: begin[-1]])
 
 
-def _sort_wide(refs: Int32s, scores: Int64s, ordinal_count: int, ordinal_lists: OrdinalLists) -> SortedHits:
-    """Like `sort_hits`, with two stable sorts, for a score range that does not fit in one key."""
-    hit, tagged = np.empty(ordinal_count, np.int32), np.empty(ordinal_count, np.int32)
-    n = expand_ordinals(refs, ordinal_lists, hit, tagged)
-    order = _stable_order(tagged[:n].astype(np.int64))
-    order = order[_stable_order(~scores[hit[order]])]
-    hit, tagged = hit[order], tagged[order]
-    hit_score = scores[hit]
-    is_first = np.ones(n, np.bool_)
-    is_first[1:] = (tagged[1:] != tagged[:-1]) | (hit_score[1:] != hit_score[:-1])
-    first = np.flatnonzero(is_first)
-    size, capacity = len(first), 64 * words_for_hits(len(first))
-    ref, score = allocation.empty(capacity, np.int32), allocation.empty(capacity, np.int64)
-    ref[:size], score[:size] = tagged[first], hit_score[first]
-    begin = np.append(first, n).astype(np.int32)
-    return SortedHits(hit, begin, ref[:size], score[:size], int(np.count_nonzero(ref[:size] & 1)))
+def _sort_hits(hits: Hits, size: int, lists: OrdinalLists, ordinals: int) -> _SortedHits:
+    hit, ref = np.empty((2, ordinals), np.int32)
+    count = _expand_lists(hits.ref, size, lists, hit, ref)
+    order = _stable_order(ref[:count].astype(np.int64), (2 * lists.subscriptions).bit_length())
+    score = hits.score[hit[order]]
+    highest, bits, shift = score_bits(score, count)
+    if bits:
+        by_score = _stable_order((highest - score) >> shift if bits < 64 else ~score, bits)
+        order, score = order[by_score], score[by_score]
+    return _SortedHits(hit[order], ref[order], score)
 
 
-def _stable_order(numbers: Int64s) -> Int64s:
-    """Return a stable ``argsort``. Sorting values packed with their indices is several times faster, if they fit."""
-    index_bits, min_score = len(numbers).bit_length(), int(numbers.min(initial=0))
-    if (int(numbers.max(initial=0)) - min_score).bit_length() + index_bits > 63:
+def _stable_order(numbers: Int64s, bits: int) -> Int64s:
+    """Return a stable ``argsort``. Sorting numbers packed with their indices is several times faster, if they fit."""
+    index_bits = len(numbers).bit_length()
+    if bits + index_bits > 63:
         return np.argsort(numbers, kind="stable")
-    key = (numbers - min_score) << index_bits | np.arange(len(numbers))
+    key = numbers << index_bits | np.arange(len(numbers))
     key.sort()
     return key & (1 << index_bits) - 1
 
 
 @kernel
-def pack(refs, scores, ordinal_lists, max_score, shift, ref_bits, index_bits, key):  # type: ignore[no-untyped-def]
-    """Write an int64 sort key for each hit and live subscription to ``key``; return the number of keys.
-
-    ``refs`` is int32 [hits] and ``scores`` int64 [hits].
-    """
-    n = 0
-    for i in range(len(refs)):
-        distance = ((max_score - scores[i]) >> shift) << ref_bits
+def _expand_lists(refs, size, lists, hit, ref):  # type: ignore[no-untyped-def]
+    """Write a hit and a ref (both int32) for each live subscription of ``refs[:size]``; return their number."""
+    n = np.int64(0)
+    for i in range(size):
         if refs[i] >= 0:
-            key[n] = (distance | np.int64(refs[i])) << index_bits | i
-            n += 1
+            hit[n], ref[n], n = i, refs[i], n + 1
             continue
-        first, stop = list_bounds(refs[i], ordinal_lists.start)
-        for j in range(first, stop):
-            tagged = np.int64(ordinal_lists.refs[j] & ~1)
-            if not is_deleted(tagged, ordinal_lists):
-                key[n] = (distance | tagged) << index_bits | i
-                n += 1
+        first, stop = list_bounds(refs[i], lists.start)
+        for member in lists.refs[first:stop]:
+            if not is_deleted(member, lists):
+                hit[n], ref[n], n = i, member, n + 1
     return n
 
 
 @kernel
-def unpack(key, max_score, shift, ref_bits, index_bits, hit, begin, ref, scores):  # type: ignore[no-untyped-def]
-    """Decode sorted keys (int64) into the arrays of `SortedHits`, merging equal (score, ref) pairs without branches.
+def _fill_bitmaps(masks, word, hit, tile, bitmaps):  # type: ignore[no-untyped-def]
+    """Give the 64 events of one ``word`` of the masks a row of ``bitmaps`` each, with a bit for each sorted ``hit``."""
+    for column in range(bitmaps.shape[1]):
+        union = np.uint64(0)
+        for i in range(64):
+            tile[i] = masks[hit[64 * column + i], word] if 64 * column + i < len(hit) else np.uint64(0)
+            union |= tile[i]
+        if union:
+            _swap_blocks(tile, 32, np.uint64(0x00000000FFFFFFFF))
+            _swap_blocks(tile, 16, np.uint64(0x0000FFFF0000FFFF))
+            _swap_blocks(tile, 8, np.uint64(0x00FF00FF00FF00FF))
+            _swap_blocks(tile, 4, np.uint64(0x0F0F0F0F0F0F0F0F))
+            _swap_blocks(tile, 2, np.uint64(0x3333333333333333))
+            _swap_blocks(tile, 1, np.uint64(0x5555555555555555))
+        for i in range(64):
+            bitmaps[i, column] = tile[i]
 
-    Returns
-    -------
-    size, multi_clause
-        The number of entries, and how many of them belong to multi-clause subscriptions.
+
+@inlined
+def _swap_blocks(tile, size, low):  # type: ignore[no-untyped-def]
+    """Do one stage of a 64 x 64 bit transpose: swap the blocks of this ``size`` that lie beside the diagonal."""
+    for first in range(0, 64, 2 * size):
+        for i in range(first, first + size):
+            difference = (tile[i] >> np.uint64(size) ^ tile[i + size]) & low
+            tile[i] ^= difference << np.uint64(size)
+            tile[i + size] ^= difference
+
+
+@kernel
+def _write_matches(ordered, bitmaps, first, last_event, begin, ordinal, score):  # type: ignore[no-untyped-def]
+    """Continue the arrays of a `Matches` with up to 64 events from ``first`` on.
+
+    An event keeps its first match of a subscription with several clauses, which has the highest score. ``last_event``
+    (int32 [subscriptions]) has the last event that each has matched, plus 1.
     """
-    size, multi_clause, before = np.int64(0), np.int64(0), np.int64(-1)
-    ref_mask, index_mask = (np.int64(1) << ref_bits) - 1, (np.int64(1) << index_bits) - 1
-    for i in range(len(key)):  # branchless: equal neighbours are unpredictable
-        hit[i], this = key[i] & index_mask, key[i] >> index_bits
-        is_new = np.int64(this != before)
-        size += is_new
-        tagged = this & ref_mask
-        ref[size - 1], scores[size - 1] = tagged, max_score - ((this >> ref_bits) << shift)
-        begin[size] = i + 1
-        multi_clause += tagged & is_new
-        before = this
-    begin[0] = 0
-    return size, multi_clause
-
-
-@kernel
-def expand_ordinals(refs, ordinal_lists, hit, ref):  # type: ignore[no-untyped-def]
-    """Write a (hit, ref) pair for each live subscription of each hit; return the count. All arrays are int32."""
-    n = 0
-    for i in range(len(refs)):
-        first, stop = np.int64(0), np.int64(1)
-        if refs[i] < 0:
-            first, stop = list_bounds(refs[i], ordinal_lists.start)
-        for j in range(first, stop):
-            tagged = np.int64(refs[i]) if refs[i] >= 0 else np.int64(ordinal_lists.refs[j] & ~1)
-            if refs[i] >= 0 or not is_deleted(tagged, ordinal_lists):
-                hit[n], ref[n] = i, tagged
-                n += 1
-    return n
+    n, refs, scores = begin[first], ordered.ref, ordered.score
+    for event in range(first, min(first + 64, len(begin) - 1)):
+        for column in range(bitmaps.shape[1]):
+            bits = bitmaps[event - first, column]
+            while bits != np.uint64(0):
+                place, bits = 64 * column + lowest_bit(bits), clear_lowest_bit(bits)  # type: ignore[no-untyped-call]
+                ref = refs[place]
+                if ref & 1:
+                    if last_event[ref >> 1] > event:
+                        continue
+                    last_event[ref >> 1] = event + 1
+                ordinal[n], score[n], n = ref >> 1, scores[place], n + 1
+        begin[event + 1] = n

@@ -73,12 +73,6 @@ def may_be_live(ref, ordinal_lists):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def has_other_clauses(ref, ordinal_lists):  # type: ignore[no-untyped-def]
-    """Return whether the subscriptions of a ref can also match through another clause."""
-    return (ref if ref >= 0 else ordinal_lists.refs[ordinal_lists.start[-1 - np.int64(ref)]]) & 1 != 0
-
-
-@inlined
 def list_bounds(ref, start):  # type: ignore[no-untyped-def]
     """Return the start and end of the list that a negative ref points to. ``start`` is int64 [lists + 1]."""
     number = -1 - np.int64(ref)

@@ -2,6 +2,8 @@
 
 Before a group is scanned, the selected events' cells are gathered, or their bits are set in a per-term table. Results
 are appended without branches: every posting is written, and the next overwrites it if no event matched.
+
+Large blocks need this if the groups are long, as with 100,000 subscriptions that have ranges on two attributes.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ one int64 instead of a mostly zero mask of up to 256 bytes::
     DENSE (0)                           the events are in the hit's mask
 
 ``selections`` (uint16) is valid for one chunk. It starts with the numbers 0 to 64 W - 1, so offset e with bit 0 is the
-single event e, and offset 64 x decodes word x of a mask.
+single event e.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import numpy as np
 from tocsin.index.engines.block.format.layout import UInt16s
 from tocsin.index.engines.block.simd.bits import clear_lowest_bit, lowest_bit, popcount
 from tocsin.index.engines.block.simd.compare import COMPARE_WIDTH
-from tocsin.index.engines.block.simd.lanes import count_bits, load, nonzero_words, splat, store
+from tocsin.index.engines.block.simd.lanes import count_bits, load, splat, store
 from tocsin.index.primitives.jit.kernel import inlined
 
 SELECTION_SIZE = COMPARE_WIDTH
@@ -40,23 +40,6 @@ def allocate_selections(groups: int, words: int) -> UInt16s:
 
 
 @inlined
-def words_of_hit(lanes, hits, i):  # type: ignore[no-untyped-def]
-    """Return a uint64 with bit x set for each x at which `word_of_hit` has events."""
-    return nonzero_words(load(lanes, hits.mask, i)) if hits.sparse[i] == DENSE else np.uint64(1)
-
-
-@inlined
-def word_of_hit(hits, i, x):  # type: ignore[no-untyped-def]
-    """Return word ``x`` of the events of hit ``i``, sparse or dense, as an offset in ``selections`` and uint64 bits."""
-    sparse = hits.sparse[i]
-    return (
-        (np.int64(64 * x), hits.mask[i, x])
-        if sparse == DENSE
-        else (sparse >> SELECTION_SIZE, np.uint64(sparse & _BITS))
-    )
-
-
-@inlined
 def count_hit_events(lanes, hits, i):  # type: ignore[no-untyped-def]
     """Return the number of events of hit ``i``, by population count."""
     sparse = hits.sparse[i]
@@ -66,9 +49,9 @@ def count_hit_events(lanes, hits, i):  # type: ignore[no-untyped-def]
 @inlined
 def make_dense(lanes, hits, i, selections):  # type: ignore[no-untyped-def]
     """Convert hit ``i`` to the dense representation if it is sparse."""
-    if hits.sparse[i] != DENSE:
-        selection, bits = word_of_hit(hits, i, 0)
-        write_mask(lanes, bits, selections, selection, hits.mask[i])
+    sparse = hits.sparse[i]
+    if sparse != DENSE:
+        write_mask(lanes, np.uint64(sparse & _BITS), selections, sparse >> SELECTION_SIZE, hits.mask[i])
         hits.sparse[i] = DENSE
 
 

@@ -4,6 +4,8 @@
 once per posting, on masks. An OR puts each event in the highest-scoring class among its arguments. An AND intersects
 each class so far with each class of the next argument and adds their scores. Most trees have few classes. A tree with
 more than `MAX_CLASSES`, or with a leaf whose values have different weights, falls back to per-event scoring.
+
+Broad filters with an OR inside an AND need this in large blocks, where it saves both time and memory.
 """
 
 from __future__ import annotations

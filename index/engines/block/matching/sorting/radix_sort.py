@@ -1,7 +1,7 @@
-"""LSD radix sort for subscription ordinals and predicate ids.
+"""LSD radix sort for predicate ids.
 
 These have about 20 bits, so two or three passes suffice. That is faster than NumPy's sort without AVX-512, and it needs
-no call from Python per list.
+no call from Python.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Buffers of hits, and the kernels that score them after the traversal.
 
 A hit is a posting together with the set of events that match it. It stays in that compact form until the chunk's hits
-are sorted (`tocsin.index.engines.block.matching.collect.dense`). Only plain events can share a score, so the matches of
-other events are split off here as single matches.
+are sorted (`tocsin.index.engines.block.matching.collect.hit_order`). Only plain events can share a score, so the
+matches of other events are split off here as single matches.
 """
 
 from __future__ import annotations

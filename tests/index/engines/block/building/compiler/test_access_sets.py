@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support.candidates import candidates
 from tests.support.strategies import ATTRIBUTES, events, rich_events, rich_subscriptions, values
 from tocsin.index.contract.engine import EstimatingEngine, Parts
 from tocsin.index.engines.block.building.predicates.graph import Graph
@@ -16,7 +17,6 @@ from tocsin.index.engines.block.building.predicates.range_bounds import Ranges
 from tocsin.index.engines.block.building.predicates.selectivity import estimate_selectivity
 from tocsin.index.engines.block.building.predicates.terms import Terms
 from tocsin.index.engines.block.building.predicates.value_tests import Needles
-from tocsin.index.engines.block.candidates import candidates
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.observed.collector import StatisticsCollector

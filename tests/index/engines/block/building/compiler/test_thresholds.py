@@ -7,10 +7,10 @@ from itertools import product
 import pytest
 
 from tests.contract.support import agree, dense_event, opened
+from tests.support.candidates import candidates
 from tocsin.index.engines.block.building.compiler.form_writer import compile_form
 from tocsin.index.engines.block.building.compiler.necessary_sets import MAX_EXACT
 from tocsin.index.engines.block.building.compiler.thresholds import unfold_thresholds
-from tocsin.index.engines.block.candidates import candidates
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.codecs.json_codec import decode_subscription

@@ -7,9 +7,9 @@ import random
 import numpy as np
 import pytest
 
+from tests.support.candidates import iter_chunks, touched
 from tests.support.planning import planned
 from tocsin.index.engines.block import matcher as matching
-from tocsin.index.engines.block.candidates import touched
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.format.layout import MATCH_ALL, Int64s
 from tocsin.index.engines.block.matcher import BlockMatcher
@@ -177,7 +177,7 @@ def test_estimated_predicate_counts_equal_the_mask_popcounts() -> None:
     times = np.bincount(translated.term[: translated.offsets[block.size]], minlength=translated.size[TERMS])
     found = dict(zip(arrangement._sample.row.tolist(), arrangement._count_entries(times, translated), strict=True))
     assert len(found) > 40
-    _, context, _ = next(iter(matcher.iter_chunks(block)))
+    _, context, _ = next(iter_chunks(matcher, block))
     for row, count in found.items():
         bits = (
             np.bitwise_count(context.chunk.masks[row]).sum()

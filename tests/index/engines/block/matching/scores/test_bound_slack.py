@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support.candidates import iter_chunks
 from tests.support.planning import one_heap
 from tests.support.strategies import events, rich_events, rich_subscription, subscription
 from tocsin.index.engines.block.engine import BlockEngine
@@ -27,7 +28,7 @@ NAMES = [f"a{i:02d}" for i in range(SIGNATURE_BITS + 4)]
 
 
 def slack_of(matcher: BlockMatcher, event: Event) -> BoundSlack:
-    _, context, _ = next(matcher.iter_chunks(EventBlock.from_events([event])))
+    _, context, _ = next(iter_chunks(matcher, EventBlock.from_events([event])))
     found = BoundSlack.of(1)
     bound_slack.fill_slack(1, context.entries, matcher.postings, found)
     return found

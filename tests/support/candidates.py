@@ -1,4 +1,4 @@
-"""Reports the candidates and posting reads that a block causes, for tests and benchmarks."""
+"""Reports the candidates and posting reads that a block causes."""
 
 from __future__ import annotations
 
@@ -7,9 +7,14 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.engines.block.matcher import BlockMatcher
+from tocsin.index.engines.block.matcher import BlockMatcher, _load
+from tocsin.index.engines.block.matching.evaluation.groups import select_groups
+from tocsin.index.engines.block.matching.traversal import steps
+from tocsin.index.engines.block.matching.traversal.buffers import TOUCHED
 from tocsin.index.engines.block.matching.traversal.context import MatchContext
+from tocsin.index.engines.block.searching.chunk_steps import enlarge_context
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.search.searcher import Searcher
 
 
 class Touched(NamedTuple):
@@ -27,13 +32,28 @@ class Touched(NamedTuple):
     bytes: int
 
 
+def iter_chunks(matcher, block):
+    """Yield each chunk's events, its match context and its number of selected groups, without top-k pruning."""
+    searcher = Searcher()  # not from the pool, because the caller may leave a chunk open
+    own = matcher.open_searcher(searcher, matcher._deletions.latest[0])
+    order = own.plan(_load(searcher, block))
+    for span in own._enter_chunks(searcher, order):
+        slot, query = own._context(span.words), searcher.query.value
+        while steps.begin_chunk(slot.value, own.scratch.translated.value, query, int(own._always_sort), 0):
+            enlarge_context(searcher, own.scratch, slot)
+        context = slot.value
+        groups = select_groups((0,) * span.words, context, context.buffers.progress.item(TOUCHED))
+        yield order.event[span.first : span.stop], context, groups
+        steps.end_chunk(context)
+
+
 def candidates(matcher: BlockMatcher, block: EventBlock) -> tuple[npt.NDArray[np.int32], npt.NDArray[np.int32]]:
     """Return the distinct (event, ordinal) pairs that the access predicates admit before any match program runs.
 
     They are a superset of the matches.
     """
     postings, pairs = matcher.postings, []
-    for events, context, group_count in matcher.iter_chunks(block):
+    for events, context, group_count in iter_chunks(matcher, block):
         for at in range(group_count):
             group = context.buffers.group_ids[at]
             posting_count = slice(*postings.group_record[group : group + 2])
@@ -48,7 +68,7 @@ def candidates(matcher: BlockMatcher, block: EventBlock) -> tuple[npt.NDArray[np
 def touched(matcher: BlockMatcher, block: EventBlock) -> Touched:
     """Return how much posting data is read to find all matches of a block."""
     postings, posting_count, words = matcher.postings, 0, 0
-    for _, context, group_count in matcher.iter_chunks(block):
+    for _, context, group_count in iter_chunks(matcher, block):
         masks, groups = context.chunk.masks, context.buffers.group_ids[:group_count]
         both = masks[context.buffers.group_rows[:group_count]] & masks[postings.group_second[groups]]
         groups = groups[both.any(axis=1)]
@@ -63,7 +83,7 @@ def _ordinals_of(matcher: BlockMatcher, ref: int) -> list[int]:
     if ref >= 0:
         return [ref >> 1]
     start, group_count = matcher.postings.owner_list_start, matcher.postings.owner_list
-    return (group_count[start[-1 - ref] : start[-ref]] >> 1).tolist()  # type: ignore[no-any-return]
+    return (group_count[start[-1 - ref] : start[-ref]] >> 1).tolist()
 
 
 def _reached(

@@ -1,9 +1,6 @@
-"""Dense collection gives the same result as sorting the individual matches."""
+"""Sorting the hits gives the same result as sorting the individual matches."""
 
 from __future__ import annotations
-
-from copy import deepcopy
-from itertools import product
 
 import numpy as np
 import pytest
@@ -12,9 +9,8 @@ from hypothesis import strategies as st
 
 from tocsin.index.contract.matches import Matches, MatchRows
 from tocsin.index.engines.block.matching.chunks.event_order import EventOrder
-from tocsin.index.engines.block.matching.collect import dense, extract
-from tocsin.index.engines.block.matching.collect.dense import DensePart, collect_dense
-from tocsin.index.engines.block.matching.collect.results import Part, SortedPart, write_matches
+from tocsin.index.engines.block.matching.collect.hit_order import collect_hits
+from tocsin.index.engines.block.matching.collect.results import Part, write_matches
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists
 from tocsin.index.engines.block.matching.traversal.hits import Hits
 
@@ -52,11 +48,11 @@ def _collect(rows: list[tuple[int, int, list[int]]], words: int, events: int) ->
 
 
 def _part(hits: Hits, size: int, first: int, events: int, ordinals: OrdinalLists | None = None) -> Part:
-    """Collect hits densely. By default there are no ordinal lists and no deletions."""
+    """Collect hits. By default there are no ordinal lists and no deletions."""
     ordinals = ordinals or OrdinalLists(np.zeros(1, np.int64), np.zeros(0, np.int32), 3000)
     lengths = np.diff(ordinals.start).tolist()
     owned = sum(1 if word >= 0 else lengths[-1 - word] for word in hits.ref[:size].tolist())
-    return collect_dense(hits, size, owned, ordinals, first, events)
+    return Part(first, collect_hits(hits, size, ordinals, owned, owned * events, events))
 
 
 def _as_tuples(out: Matches) -> list[tuple[int, int, int]]:
@@ -78,7 +74,7 @@ def test_matches_are_sorted_and_keep_the_highest_score_per_subscription(words: i
 
 @pytest.mark.parametrize("far", [1, 1 << 60])
 @pytest.mark.parametrize("words", [1, 8, 32])
-def test_copies_of_a_clause_are_merged_into_one_hit(words: int, far: int) -> None:
+def test_copies_of_a_clause_give_each_event_one_match(words: int, far: int) -> None:
     """The postings of one clause match disjoint events with the same score. Some clauses have only one posting."""
     rng = np.random.default_rng(words)
     rows = []
@@ -90,8 +86,6 @@ def test_copies_of_a_clause_are_merged_into_one_hit(words: int, far: int) -> Non
         ]
     shuffled = [rows[i] for i in rng.permutation(len(rows))]
     part = _part(_hits(shuffled, words), len(rows), FIRST, 64 * words)
-    assert isinstance(part, DensePart)
-    assert len(part.ordinal) == 1000
     assert _as_tuples(write_matches([part], ORDER)) == _expected(rows)
 
 
@@ -126,7 +120,7 @@ def test_a_hit_with_an_ordinal_list_matches_each_live_subscription(data: st.Data
     assert _as_tuples(result) == _expected(expected)
 
 
-def test_an_event_bitmap_can_span_many_words() -> None:
+def test_an_event_can_be_in_every_hit() -> None:
     rng = np.random.default_rng(5)
     rows = [
         (2 * int(ordinal), int(rng.integers(3)) << 20, sorted({0, *rng.integers(0, 512, 30).tolist()}))
@@ -139,7 +133,7 @@ def test_an_event_bitmap_can_span_many_words() -> None:
 
 @pytest.mark.parametrize("density", [0.01, 0.03, 0.2])
 def test_chunk_results_are_written_in_block_order(density: float) -> None:
-    """Covers three bitmap densities. Some events of the second chunk have single matches instead of hits."""
+    """Some events of the second chunk have single matches instead of hits."""
     rng, order = np.random.default_rng(7), np.random.default_rng(8).permutation(150)
     cuts = (0, 64, 128, 150)
     expected = []
@@ -153,53 +147,11 @@ def test_chunk_results_are_written_in_block_order(density: float) -> None:
         single = sorted((first + e, -(o % 5), o) for e, o in zip(event.tolist(), ordinal.tolist(), strict=True))
         columns = np.array(single, np.int64).reshape(-1, 3).T
         found = MatchRows(columns[0].astype(np.int32), columns[2].astype(np.int32), -columns[1])
-        parts.append(SortedPart(first, found._replace(event=found.event - first).matches(size)))
+        parts.append(Part(first, found._replace(event=found.event - first).matches(size)))
         expected += [(int(order[first + e]), -(o % 5), o) for e, o in zip(*np.nonzero(matched.T), strict=True)]
     assert [
         (e, -s, o) for e, o, s in _as_tuples(write_matches(parts, EventOrder(order, np.array(cuts), True)))
     ] == sorted(expected)
-
-
-@pytest.mark.parametrize("tile", [1, 63, 64, 100, 1 << 16])
-@pytest.mark.parametrize("run", [1, 10, 1 << 16])
-@pytest.mark.parametrize(("count", "several"), [(500, 2), (500, 150), (4500, 150)])
-def test_results_do_not_depend_on_piece_and_run_sizes(
-    tile: int, run: int, count: int, several: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Pieces end inside words and at word boundaries, and span one score or several."""
-    monkeypatch.setattr(dense, "_PIECE_HITS", tile)
-    monkeypatch.setattr(dense, "_MIN_RUN_HITS", run)
-    rng = np.random.default_rng(tile + run + several)
-    rows = [(2 * ordinal, int(rng.integers(several)), rng.choice(70, 15, False).tolist()) for ordinal in range(count)]
-    ordinals = OrdinalLists(np.zeros(1, np.int64), np.zeros(0, np.int32), count)
-    out = write_matches([_part(_hits(rows, 8), len(rows), FIRST, 70, ordinals)], ORDER)
-    assert _as_tuples(out) == _expected(rows)
-    in_runs = run * several < count and count * 15 // 70 >= 4 * several
-    assert (out.run is not None) == in_runs, "scores are run-length encoded only if there are few"
-
-
-@pytest.mark.parametrize("density", [0.002, 0.02, 0.5, 0.97, 0.999])
-@pytest.mark.parametrize("apart", [1, 900, 1030, 5000])
-def test_every_extraction_strategy_handles_small_and_large_ordinal_gaps(
-    density: float, apart: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The ordinals of 64 hits span just under or over 16 bits, and some words are empty.
-
-    The bitmaps are long enough to flush the staging buffer. Both settings of `has_fast_deltas` run on any processor.
-    """
-    monkeypatch.setattr(dense, "_MIN_RUN_HITS", 1)
-    rng = np.random.default_rng(apart)
-    matched = rng.random((4500, 64)) < density
-    rows = [(2 * apart * i, 5 if i < 3700 else 4, np.flatnonzero(matched[i]).tolist()) for i in range(4500)]
-    ordinals = OrdinalLists(np.zeros(1, np.int64), np.zeros(0, np.int32), 4500 * apart)
-    hits = [row for row in rows if row[2]]
-    given, expected = _hits(hits, 1), np.array(_expected(hits)).T
-    for tile, short in product((100, 1 << 16), (False, True)):
-        monkeypatch.setattr(dense, "_PIECE_HITS", tile)
-        for module in (dense, extract):
-            monkeypatch.setattr(module, "has_fast_deltas", lambda short=short: short)
-        out = write_matches([_part(deepcopy(given), len(hits), FIRST, 64, ordinals)], ORDER)
-        assert np.array_equal(list(out.rows()), expected), (tile, short)
 
 
 def test_no_hits_give_no_matches() -> None:
@@ -208,7 +160,7 @@ def test_no_hits_give_no_matches() -> None:
 
 @pytest.mark.parametrize("bits", [30, 40, 45, 51, 52, 53, 62])
 def test_scores_too_wide_for_a_sort_key_are_sorted(bits: int) -> None:
-    """The scores fit in a key with the ref and the index, with the index only, or not at all. Many are equal."""
+    """The scores fit in a key with the index, or do not. Many are equal."""
     rng = np.random.default_rng(bits)
     scores = rng.integers(-(1 << bits), 1 << bits, 50)
     rows = [
