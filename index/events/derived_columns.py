@@ -12,7 +12,7 @@ from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.derivations import Family
 from tocsin.index.events.derived_numbers import CODES, NONE, WHOLE, NumericResults, numeric_results
 from tocsin.index.events.derived_pairs import calculate_pairs, find_pairs, read_in_zones
-from tocsin.index.events.derived_texts import text_columns
+from tocsin.index.events.derived_texts import COMPILED, STEMS, paired_column, text_columns
 from tocsin.index.events.event_block import NO_TIME, EventBlock
 from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.plain_column import plain_column
@@ -20,6 +20,7 @@ from tocsin.index.events.record_structure import count_column
 from tocsin.index.events.zoned_parts import read_zoned_parts
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.memory_budget import charge
+from tocsin.index.primitives.columns.slices import slice_indices
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.expression import COUNT
 from tocsin.schemas.functions.derived import FUNCTIONS
@@ -56,6 +57,23 @@ def iter_columns(block: EventBlock, source: Family | str) -> Iterable[Column]:
     if source in block.columns or not is_too_large(block, members * (1 + len(block.columns))):
         return columns_of(block, source)
     return _compute(block, source)
+
+
+def is_interpreted(family: Family) -> bool:
+    """Return whether a family has several members, and Python computes each of them value by value."""
+    return len(family.names) > 1 and not (family.function in CODES or family.function in (*COMPILED, STEMS))
+
+
+def paired_columns(block: EventBlock, family: Family, event: Int64s, member: Int64s) -> Iterator[Column]:
+    """Yield the values of a family that `is_interpreted` for some pairs of an ascending event and a member."""
+    order = member.argsort(kind="stable")
+    event, member = event[order], member[order]
+    for source in _input_columns(block, family.source):
+        start, stop = (source.entries.event.searchsorted(event, side) for side in ("left", "right"))
+        entries = source.entries.take(slice_indices(start, stop - start))
+        values = [*source.numbers.to_list(), *source.texts]
+        if len(made := paired_column(values, entries, member.repeat(stop - start), family)):
+            yield _charged(made)
 
 
 def _compute(block: EventBlock, source: Family | str) -> Iterable[Column]:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import chain
+from itertools import chain, groupby
+from operator import itemgetter
 from typing import NamedTuple
 
 import numpy as np
@@ -62,15 +63,28 @@ def text_columns(values: Sequence[Value], entries: Entries, family: Family) -> I
         if family.function == STEMS:
             compiled = partial(_stem_texts, str(members[0][0]))
         if compiled and isinstance(values, Texts):
-            first, place, numbers, texts = compiled(values)
-            member = np.zeros(len(texts), np.int32)
+            results = compiled(values)
+            member = np.zeros(len(results.texts), np.int32)
         else:
-            (first, place, numbers, texts), member = _in_python(family.function, members, values)
+            calls = ((number, args, values) for number, args in enumerate(members))
+            results, member = _in_python(family.function, calls)
         sources = entries if len(members) == 1 else _repeat_entries(entries, len(members), len(values))
-        capacity = _count_entries(first, sources.place)
-        made = Entries(np.empty(capacity, np.int32), np.empty(capacity, np.int32), np.empty(capacity))
-        n = _expand_entries(first, place, *sources, np.zeros(len(member), np.int64), *made)
-        yield Column(numbers, texts, member + np.int32(start), Entries(made.event[:n], made.place[:n], made.weight[:n]))
+        yield _to_column(results, member + np.int32(start), sources)
+
+
+def paired_column(values: Sequence[Value], entries: Entries, member: Int64s, family: Family) -> Column:
+    """Apply only one member's function to each entry. ``member`` ascends, and equal calls are made once."""
+    distinct, place = np.unique(member * len(values) + entries.place, return_inverse=True)
+    groups = groupby((divmod(code, len(values)) for code in distinct.tolist()), itemgetter(0))
+    calls = ((number, family.args[number], [values[value] for _, value in own]) for number, own in groups)
+    return _to_column(*_in_python(family.function, calls), entries._replace(place=place.astype(np.int32)))
+
+
+def _to_column(results: _Results, member: Int32s, sources: Entries) -> Column:
+    capacity = _count_entries(results.first, sources.place)
+    made = Entries(np.empty(capacity, np.int32), np.empty(capacity, np.int32), np.empty(capacity))
+    n = _expand_entries(results.first, results.place, *sources, np.zeros(len(member), np.int64), *made)
+    return Column(results.numbers, results.texts, member, Entries(made.event[:n], made.place[:n], made.weight[:n]))
 
 
 def _repeat_entries(entries: Entries, members: int, values: int) -> Entries:
@@ -79,13 +93,13 @@ def _repeat_entries(entries: Entries, members: int, values: int) -> Entries:
     return Entries(np.tile(entries.event, members), place.ravel(), np.tile(entries.weight, members))
 
 
-def _in_python(function: str, members: Sequence[Args], values: Sequence[Value]) -> tuple[_Results, Int32s]:
-    """Return the results of each member for each value, and the member of each distinct result."""
+def _in_python(function: str, calls: Iterable[tuple[int, Args, Iterable[Value]]]) -> tuple[_Results, Int32s]:
+    """Apply each numbered member to its values. Return their results, and the member of each distinct result."""
     distinct: list[Value] = []
     places: list[int] = []
     lengths: list[int] = []
     member: list[int] = []
-    for number, args in enumerate(members):
+    for number, args, values in calls:
         results = [derived_values(function, args, value) for value in values]
         table: dict[Value, int] = {}
         places += [table.setdefault(result, len(distinct) + len(table)) for result in chain.from_iterable(results)]

@@ -16,6 +16,7 @@ from tocsin.index.engines.block.translation.evaluators import derived
 from tocsin.index.engines.block.translation.guards import batches, derivation
 from tocsin.index.engines.block.translation.stand_ins import element_conditions
 from tocsin.index.engines.block.translation.strings import string_tests
+from tocsin.index.events import derived_texts
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.text.pattern_index import PatternIndex
 from tocsin.schemas.codecs.json_event import decode_event
@@ -166,11 +167,21 @@ def test_re2_gets_only_the_patterns_of_the_events_tenants(pattern, monkeypatch):
     assert min(confirmed) >= 0, "no bucket is matched"
 
 
-def test_python_computes_only_the_functions_of_the_events_tenants(monkeypatch):
-    monkeypatch.setattr(derived, "_add_members", add := Mock(wraps=derived._add_members))
+@pytest.mark.parametrize("others", [0, 5], ids=["whole block", "part of the block"])
+def test_python_computes_only_the_function_of_each_events_tenant(others, monkeypatch):
+    monkeypatch.setattr(derived_texts, "derived_values", call := Mock(wraps=derived_texts.derived_values))
     matcher = tenants_of("substring(t, {n}) = 'x'")
-    assert len(rows(matcher, scanned(matcher, [{"k": 0, "t": "ax"}, {"k": 1, "t": "ax"}]))) == 1
-    assert [call.args[0].args for call in add.call_args_list] == [((2,), (3,))]
+    records = [*[{"t": "cx"}] * others, {"k": 1, "t": "ax"}, {"k": 0, "t": "bx"}, {"k": 0, "t": "bx"}]
+    assert [match[:2] for match in rows(matcher, scanned(matcher, records))] == [(others + 1, 0), (others + 2, 0)]
+    assert [one.args[1:] for one in call.call_args_list] == [((2,), "bx"), ((3,), "ax")]
+
+
+def test_each_tenant_gets_the_hour_in_its_own_zone():
+    zones = [f"Etc/GMT{hours:+}" for hours in range(-12, 12)]
+    filters = [f"k = {n} and hour(at, '{zone}') in (3 ^2, 4, 15)" for n, zone in enumerate(zones)]
+    times = [f"2026-03-01T{hour:02}:30:00Z" for hour in range(0, 24, 3)]
+    records = [{"k": [n, (n + 1) % 24], "at": [*times[n % 3 :], "2026-03-01T03:00:00", 5]} for n in range(24)]
+    assert check(filters, records, records[:1]) > 24
 
 
 def test_a_tenants_functions_are_computed_once_for_a_block(monkeypatch):
@@ -217,7 +228,7 @@ def test_an_attribute_does_not_call_for_the_formulas_of_other_tenants():
         f"k = {n} and {one}" for n in range(70) for one in (f"abs(a % {n + 2}) < 1", f"not length(t) * {n} + a > 9")
     ]
     tables = opened(*filters, "abs(a - 1) > 3")._tables.tables
-    assert len(tables.trigger) == 1
+    assert len(tables.triggers.evaluator) == 1
     assert check(filters, [{"k": 1, "a": 6, "t": "x"}, {"k": [2, 3]}, {"a": 6}, {"k": 9, "a": 11, "t": "x"}]) == 5
 
 

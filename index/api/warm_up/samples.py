@@ -33,7 +33,7 @@ PLAIN = b'{"a": "x", "b": 2, "flag": true}'
 """An event with one value per attribute and no weights."""
 
 BLOCKS_OF_PLAIN = ((PLAIN,), (PLAIN,) * 30, (PLAIN,) * 400, (PLAIN, *EVENTS[:1] * 100))
-"""Different kernels order the matches, depending on how many events share them."""
+"""Different kernels order the matches, depending on their number and on whether the events are plain."""
 
 SCORED = ("m in (0 ^0.5, 1 ^0.25) and (k >= 1 or k exists)", *["m = 0 ^2 or k >= 1"] * 2)
 """One filter that must be scored per event, and two duplicates of a filter in which an event can meet two clauses."""
@@ -41,14 +41,14 @@ SCORED = ("m in (0 ^0.5, 1 ^0.25) and (k >= 1 or k exists)", *["m = 0 ^2 or k >=
 MONTHS, LEVELS = 12, 90
 """One subscription per (month, level) pair, enough that a block longer than a chunk is matched month by month."""
 
-LEVELS_MET = (5, 15, 40)
-"""Matches per event. Different kernels write few, some and many matches."""
+LEVELS_MET = (5,)
+"""Matches per event."""
 
 TOPS = (2, MAX_HEAP_SIZE + 1)
 """Top-k limits. Small and large limits use different data structures."""
 
 UNSHARED = ("m = 0", "m in (0, 1)", "m = 2 ^2 and k = 2 or m = 2 and n = 2")
-"""Matches that no two events share are gathered per event, and sorted if a subscription has several clauses."""
+"""Filters that different events match, one of them through several clauses. Their duplicates give many matches."""
 
 SORTED, LONG = 600, 2100
 """Block sizes: one that is sorted by month, and one with long chunks because all its events have the same month."""

@@ -82,8 +82,6 @@ Its steps are the engine's own, so it has the kernels for any block size and any
 
 _DUPLICATES = 257
 
-_WIDE_PRIORITIES = (0.1, 1e10)
-
 
 def warm_up(engine: str = "block") -> None:
     """Load or compile all kernels of an engine, named as in ``job.engine``, in this process."""
@@ -117,9 +115,9 @@ def _job_steps(engine: str, widths: Sequence[int]) -> list[Callable[[], None]]:
     if engine != "block":
         return [stored, *small, _scan]
     top_k = [partial(_match_top_k, words) for words in widths]
-    unshared = [partial(_match_unshared, words) for words in widths]
-    small += [partial(_with_index, _load_in_columns), _unfold_threshold, _match_formulas, _drop_truths]
-    return [*top_k, stored, partial(_with_index, _match_sorted), *small, *unshared, _scan]
+    all_matches = [partial(_match_all, words) for words in widths]
+    small += [partial(_with_index, _load_in_columns), _unfold_threshold, _match_formulas, _match_tenants, _drop_truths]
+    return [*top_k, stored, partial(_with_index, _match_sorted), *small, *all_matches, _scan]
 
 
 def code_bytes(engine: str) -> int:
@@ -184,6 +182,13 @@ def _match_formulas() -> None:
         f"length(t) * {number} + b > 0 or b < field(b + {number})"
         for number in range(2, 3 + max(MIN_SHARING, FEW_MEMBERS))
     ]
+    parts = BlockEngine().build([Subscription(text, parse_filter(text)) for text in filters])
+    BlockEngine().open(parts).match(_block([{"t": ("x",), "b": (1,)}] * 2, 0))
+
+
+def _match_tenants() -> None:
+    """Match tenants that each have a range as their scope, and a function of their own."""
+    filters = [f"b between {2 * n} and {2 * n + 1} and substring(t, {n + 1}) = 'x'" for n in range(FEW_MEMBERS + 1)]
     parts = BlockEngine().build([Subscription(text, parse_filter(text)) for text in filters])
     BlockEngine().open(parts).match(_block([{"t": ("x",), "b": (1,)}] * 2, 0))
 
@@ -271,31 +276,29 @@ def _rank(snapshot: Snapshot) -> None:
 
 
 def _match_sorted(index: str) -> None:
-    """Match multi-chunk blocks, of mixed months and of one month, with few, some and many matches per event."""
+    """Match multi-chunk blocks, of mixed months and of one month."""
     levels = (_levels(i % MONTHS, i // MONTHS) for i in range(MONTHS * LEVELS))
     expressions = [*map(parse_filter, SCORED), *levels]
     snapshot = _publish(index, [Subscription(f"{i:04d}", one) for i, one in enumerate(expressions)], "block")
     for live in snapshot.segments:
         assert isinstance(live.matcher, BlockMatcher)
         live.matcher.few_matches = 0
-    kinds = [*((level, 0) for level in LEVELS_MET), *((LEVELS_MET[0], top) for top in TOPS)]
-    for (level, top), (events, months) in product(kinds, ((SORTED, MONTHS), (LONG, 1))):
-        snapshot.match(_block([{"m": (i % months,), "k": (level,)} for i in range(events)], top))
+    for top, (events, months) in product((0, *TOPS), ((SORTED, MONTHS), (LONG, 1))):
+        snapshot.match(_block([{"m": (i % months,), "k": LEVELS_MET} for i in range(events)], top))
 
 
-def _match_unshared(words: int) -> None:
+def _match_all(words: int) -> None:
     """Match events with unshared and then shared matches, one of them weighted, at one mask width."""
-    for wide, has_few in product((False, True), repeat=2):
-        segment = BlockEngine(words).open(_unshared_parts(wide))
+    for has_few, repeats in product((False, True), (1, 4)):
+        events = [Event({"m": (2,), "k": (2,)})] * repeats + [Event({"m": (1,)}, {"m": (0.5,)})]
+        segment = BlockEngine(words).open(_unshared_parts())
         segment.few_matches *= has_few
-        for m, repeats in product((0, 2), (1, 4)):
-            events = [Event({"m": (m,), "k": (2,)})] * repeats + [Event({"m": (1,)}, {"m": (0.5,)})]
-            segment.match(EventBlock.from_events(events))
+        segment.match(EventBlock.from_events(events))
         segment.match(_block([{"m": (3,)}], 0))
 
 
 def _match_top_k(words: int) -> None:
-    segment = BlockEngine(words).open(_unshared_parts(False))
+    segment = BlockEngine(words).open(_unshared_parts())
     for top in TOPS:
         segment.match(_block([{"m": (3,)}], top))
     segment.few_matches = 0
@@ -303,15 +306,9 @@ def _match_top_k(words: int) -> None:
 
 
 @cache
-def _unshared_parts(wide: bool) -> Parts:
-    """Index `UNSHARED`. Different kernels order a few matches, many, and scores too ``wide`` to share a sort key."""
+def _unshared_parts() -> Parts:
     expressions = [*map(parse_filter, UNSHARED)] * _DUPLICATES
-    return BlockEngine().build(
-        [
-            Subscription(f"{i:04d}", expression, _WIDE_PRIORITIES[i % 2] * wide)
-            for i, expression in enumerate(expressions)
-        ]
-    )
+    return BlockEngine().build([Subscription(f"{i:04d}", expression) for i, expression in enumerate(expressions)])
 
 
 def _levels(month: int, least: int) -> Expression:

@@ -74,7 +74,7 @@ def translate_block(tables, scratch, block, has_nodes, has_fields, translated): 
     if not _add_block_terms(tables, scratch, block, translated):
         return FULL
     look_up_terms(tables.terms, translated, 0, size[TERMS])
-    has_needs = len(scratch.state) > 0 or tables.has_soles
+    has_needs = len(scratch.state) > 0 or tables.structure.has_soles
     has_needles = len(tables.strings.needles.entry) > 0
     for event in range(events):
         first = translated.offsets[event] = size[ENTRIES]
@@ -99,18 +99,20 @@ def complete_block(tables, scratch, is_last, translated):  # type: ignore[no-unt
 
     If the block has the results of all its evaluators, the call ``is_last``, and groups the entries and the hits.
     """
-    size = translated.size
-    if not find_pattern_hits(tables, scratch, translated):
-        return False
+    size, grouped = translated.size, np.int64(-1)
     if is_last:
-        _group_block(translated)
-        if size[PENDING]:
-            drop_irrelevant(tables, scratch, translated)
-    hits = size[HITS]
+        _group_entries(translated)
+    for stage in range(2 if len(tables.is_late) else 1):
+        grouped = _group_hits(grouped, translated) if is_last else grouped
+        if not find_pattern_hits(tables, scratch, is_last, stage > 0, translated):
+            return False
+    if is_last and size[PENDING]:
+        grouped = _group_hits(grouped, translated)
+        drop_irrelevant(tables, scratch, translated)
     if size[PENDING] and not call_back(scratch.confirm):
         return False
-    if is_last and size[HITS] > hits:
-        _group_block(translated)
+    if is_last:
+        _group_hits(grouped, translated)
     return True
 
 
@@ -125,7 +127,7 @@ def _add_block_terms(tables, scratch, block, translated):  # type: ignore[no-unt
     for term in range(terms):
         attribute = ordinal[block.term_attribute[term]]
         if attribute >= 0:
-            count = tables.variant_start[attribute + 1] - tables.variant_start[attribute]
+            count = tables.variants.start[attribute + 1] - tables.variants.start[attribute]
             variants += count
             size += (1 + count) * (block.key_offsets[term + 1] - block.key_offsets[term])
     if not (reserve(translated, TERMS, terms + variants) & reserve(translated, KEY_BYTES, size)):
@@ -136,8 +138,8 @@ def _add_block_terms(tables, scratch, block, translated):  # type: ignore[no-unt
         translated.first_variant[term], attribute = translated.size[TERMS], translated.attribute[term]
         start, stop = translated.key_offsets[term], translated.key_offsets[term + 1]
         if start < stop and translated.keys[start] == TEXT_KIND:
-            for variant in range(tables.variant_start[attribute], tables.variant_start[attribute + 1]):
-                target, steps = np.int64(tables.variant_attribute[variant]), np.int64(tables.variant_steps[variant])
+            for variant in range(tables.variants.start[attribute], tables.variants.start[attribute + 1]):
+                target, steps = np.int64(tables.variants.attribute[variant]), np.int64(tables.variants.steps[variant])
                 if append_texts(tables, scratch, target, steps, start + KIND_BYTES, stop, translated) != DONE:
                     return False
     translated.first_variant[terms] = translated.size[TERMS]
@@ -165,7 +167,8 @@ def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  #
     """Add the structure of an event whose entries start at ``first``, and find the evaluators that it needs."""
     needed = scratch.clock[0] + NEEDED
     stop = translated.size[ENTRIES]
-    attributes = len(tables.null_row)
+    structure = tables.structure
+    attributes = len(structure.null_row)
     is_known = has_nodes
     count = _call_for(attributes + EVERY_EVENT, tables, scratch, 0)
     for entry in range(first, stop):
@@ -177,16 +180,16 @@ def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  #
         elif kind < 0 and translated.ordinal[block.nodes.attribute[node]] >= 0:
             path = translated.ordinal[block.nodes.attribute[node]]
             count = _call_for(path, tables, scratch, count)
-            row = tables.null_row[path] if kind == NULL else tables.object_row[path] if kind == OBJECT else 0
+            row = structure.null_row[path] if kind == NULL else structure.object_row[path] if kind == OBJECT else 0
             if row and not add_truth(event, np.int64(row), stop, scratch.row_entry, translated):
                 return False
     if not is_known:
         count = _call_for(attributes + UNKNOWN_STRUCTURE, tables, scratch, count)
-    elif tables.has_soles:
+    elif structure.has_soles:
         count = _add_sole_elements(tables, scratch, block.nodes, event, count, translated)
         if count < 0:
             return False
-    has_guarded = tables.has_untriggered
+    has_guarded = tables.triggers.has_untriggered
     for evaluator in scratch.called[:count]:
         if tables.guards.is_unguarded[evaluator]:
             scratch.state[evaluator] = needed
@@ -210,18 +213,18 @@ def _add_sole_elements(tables, scratch, nodes, event, count, translated):  # typ
     Return the new ``count`` of the evaluators that the event calls for, or -1 if there is no space.
     """
     one, several = scratch.clock[0] + ONE_ELEMENT, scratch.clock[0] + SEVERAL_ELEMENTS
-    first_array = len(tables.sole_row) + FIRST_ARRAY
+    first_array = len(tables.structure.sole_row) + FIRST_ARRAY
     first = translated.size[ENTRIES]
     for is_counting in (True, False):
         for node in range(nodes.start[event], nodes.start[event + 1]):
             path = translated.ordinal[nodes.attribute[node]]
-            if path < 0 or not tables.sole_row[path] or (nodes.term[node] < 0 and nodes.term[node] != OBJECT):
+            if path < 0 or not tables.structure.sole_row[path] or (nodes.term[node] < 0 and nodes.term[node] != OBJECT):
                 continue
             if is_counting:
                 scratch.elements[path] = one if scratch.elements[path] < one else several
             elif scratch.elements[path] == several:
                 count = _call_for(first_array + path, tables, scratch, count)
-            elif not add_truth(event, np.int64(tables.sole_row[path]), first, scratch.row_entry, translated):
+            elif not add_truth(event, np.int64(tables.structure.sole_row[path]), first, scratch.row_entry, translated):
                 return -1
     return count
 
@@ -265,8 +268,8 @@ def _add_integer(event, attribute, number, translated):  # type: ignore[no-untyp
 def _call_for(trigger, tables, scratch, count):  # type: ignore[no-untyped-def]
     """Append the evaluators of a trigger to the ``count`` that the event calls for; return their new number."""
     called = scratch.clock[0] + CALLED
-    for i in range(tables.trigger_start[trigger], tables.trigger_start[trigger + 1]):
-        evaluator = tables.trigger[i]
+    for i in range(tables.triggers.start[trigger], tables.triggers.start[trigger + 1]):
+        evaluator = tables.triggers.evaluator[i]
         if scratch.state[evaluator] != called:
             scratch.state[evaluator] = called
             scratch.called[count] = evaluator
@@ -312,18 +315,26 @@ def add_values(tables, scratch, attribute, keys, offsets, event, place, weight, 
 
 
 @kernel
-def _group_block(translated):  # type: ignore[no-untyped-def]
-    """Group the entries by event and the hits by term, with stable counting sorts."""
-    size, offsets, test_start = translated.size, translated.offsets, translated.test_start
+def _group_entries(translated):  # type: ignore[no-untyped-def]
+    """Group the entries by event, with a stable counting sort."""
+    size, offsets = translated.size, translated.offsets
     _count(translated.log_event[: size[ENTRIES]], offsets[: size[EVENTS] + 2])
     for entry in range(size[ENTRIES]):
         to = offsets[translated.log_event[entry] + 1]
         translated.term[to], translated.weight[to] = translated.log_term[entry], translated.log_weight[entry]
         offsets[translated.log_event[entry] + 1] = to + 1
-    _count(translated.hit_term[: size[HITS]], test_start[: size[TERMS] + 2])
-    for hit in range(size[HITS]):
-        to = test_start[translated.hit_term[hit] + 1]
-        translated.test_row[to], test_start[translated.hit_term[hit] + 1] = translated.hit_row[hit], to + 1
+
+
+@kernel
+def _group_hits(grouped, translated):  # type: ignore[no-untyped-def]
+    """Group the hits by term in the same way, unless all of them are ``grouped`` already. Return their number."""
+    size, test_start = translated.size, translated.test_start
+    if size[HITS] != grouped:
+        _count(translated.hit_term[: size[HITS]], test_start[: size[TERMS] + 2])
+        for hit in range(size[HITS]):
+            to = test_start[translated.hit_term[hit] + 1]
+            translated.test_row[to], test_start[translated.hit_term[hit] + 1] = translated.hit_row[hit], to + 1
+    return size[HITS]
 
 
 @kernel

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
@@ -12,7 +12,6 @@ from tocsin.index.contract.arrays import load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import (
     MATCH_ALL,
-    Bools,
     Int32s,
     PostingArrays,
     PredicateArrays,
@@ -24,11 +23,17 @@ from tocsin.index.engines.block.translation.entries.inert_terms import NO_CELL_B
 from tocsin.index.engines.block.translation.evaluators.count_triggers import add_count_triggers
 from tocsin.index.engines.block.translation.evaluators.derived import ComputedFamilies, DerivedAttributes
 from tocsin.index.engines.block.translation.evaluators.documents import DocumentTests
-from tocsin.index.engines.block.translation.functions.recipes import Recipes, text_recipe
+from tocsin.index.engines.block.translation.functions.recipes import Recipes
 from tocsin.index.engines.block.translation.functions.text_steps import FOLD, LOWER
 from tocsin.index.engines.block.translation.guards.derivation import Guards, derive_guards
-from tocsin.index.engines.block.translation.guards.members import guard_needles, number_members
+from tocsin.index.engines.block.translation.guards.members import (
+    Members,
+    guard_late_patterns,
+    guard_needles,
+    number_members,
+)
 from tocsin.index.engines.block.translation.guards.stamps import EVERY_EVENT, FIRST_ARRAY, UNKNOWN_STRUCTURE
+from tocsin.index.engines.block.translation.segment_names import SegmentNames
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator
 from tocsin.index.engines.block.translation.side_indexes.lookup import SideIndexes
 from tocsin.index.engines.block.translation.side_indexes.shapes import no_shapes
@@ -37,20 +42,13 @@ from tocsin.index.engines.block.translation.stand_ins.element_conditions import 
 from tocsin.index.engines.block.translation.stand_ins.near_words import NearTables, no_near_tables
 from tocsin.index.engines.block.translation.strings.relevance import list_pattern_postings
 from tocsin.index.engines.block.translation.strings.string_tests import StringTests
-from tocsin.index.engines.block.translation.tables import Tables
+from tocsin.index.engines.block.translation.tables import Structure, Tables, Triggers, Variants
 from tocsin.index.events.name_table import seeded_table
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.terms import Dictionary, bytes_value
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.primitives.text.case_maps import NO_MAP, fold_map, lower_map
 from tocsin.index.primitives.text.tokeniser import word_rules
-from tocsin.schemas.semantics.logic.attribute_names import (
-    base_name,
-    fields_prefix,
-    input_names,
-    parse_derivation,
-    sole_path,
-)
 
 _MANY_EVALUATORS = 64
 """An event calls for this many in about the time of testing its guards."""
@@ -81,119 +79,27 @@ class SegmentTables:
     """
 
     def __init__(self, parts: Parts, side: SideIndexes | None) -> None:
-        names = [str(bytes_value(key)) for key in Dictionary.of(parts, "attribute").keys]
-        derived = DerivedAttributes(names)
+        own = [str(bytes_value(key)) for key in Dictionary.of(parts, "attribute").keys]
+        derived = DerivedAttributes(own)
         self.batches = derived.batches or None
         self.has_derived = bool(derived.variants or derived.evaluators)
         self.fields_evaluators = derived.fields_evaluators
-        self.evaluators = [*add_count_triggers(derived.evaluators, names, parts), *(side.evaluators if side else ())]
-        differences = {len(derived.evaluators) + n: one for n, one in (side.differences if side else {}).items()}
-        nulls, objects = (side.plan.nulls, side.plan.objects) if side else ({}, {})
-        bases = [base for base, _, _ in derived.variants]
-        triggers = [name for evaluator in self.evaluators for name in evaluator.triggers or ()]
-        soles = {path: attribute for attribute, name in enumerate(names) if (path := sole_path(name)) is not None}
-        recipes = [recipe for own in derived.recipes.values() for recipe in own]
-        searched = side.plan.texts if side else []
-        computed = [*(recipe.name for recipe in recipes), *searched]
-        self.prefixes = frozenset(prefix for name in computed if (prefix := fields_prefix(name)) is not None)
-        comparisons = side.comparisons if side else []
-        compared = [recipe for left, _, right, _ in comparisons for recipe in (left, right)]
-        inputs = [
-            *(recipe.base for recipe in compared),
-            *map(base_name, searched),
-            *derived.counted.values(),
-            *(name for one in recipes if one.program for name in input_names(one.name)),
-        ]
-        every = list(dict.fromkeys([*names, *bases, *triggers, *nulls, *objects, *soles, *inputs, *searched]))
-        ordinal = {name: place for place, name in enumerate(every)}
-        of_texts = (*recipes, *filter(None, map(text_recipe, searched)))
-        self.languages = {ordinal[one.name]: one.language for one in of_texts if one.language}
-
-        rows = load_group(PredicateArrays, parts)
-        members, tests = number_members(parts, rows, self.evaluators, ordinal)
+        self.evaluators = [*add_count_triggers(derived.evaluators, own, parts), *(side.evaluators if side else ())]
+        names = SegmentNames(own, derived, side, self.evaluators)
+        self.prefixes, self.languages = names.prefixes, names.languages
+        members, tests = number_members(parts, load_group(PredicateArrays, parts), self.evaluators, names.ordinal)
         self.strings = StringTests(parts, 1 + len(parts["term_tags"]) + len(parts["exists_attribute"]), tests)
-        postings, scores = load_group(PostingArrays, parts), load_group(ScoreArrays, parts)
-        first_needle = self.strings.tables.first_needle
-        guards = derive_guards(rows, postings, scores, members.of_row, members.evaluator, first_needle)
-        count = len(guards.is_unguarded)
-        called, is_untriggered, required_input = _list_triggers(self.evaluators, ordinal, guards)
-        called += [(tested, tests.item(tested)) for tested in np.flatnonzero(tests >= len(self.evaluators)).tolist()]
-        counts = np.full((2, count), -1, np.int32)
-        for number, path in derived.counted.items():
-            counts[:, number] = ordinal[path], ordinal[self.evaluators[number].attributes[0]]
-        self.documents = (
-            DocumentTests(derived.counted, counts[1], differences) if derived.counted or differences else None
-        )
-
-        variants = [(ordinal[base], steps, attribute) for base, steps, attribute in derived.variants]
-        variant_start, variant_steps, variant_attribute = _by_first(variants, len(every), 2)
-        trigger_start, trigger = _by_first(called, len(every) + FIRST_ARRAY + (len(every) if soles else 0), 1)
-        terms, sole_row = TermTables.of(parts, len(every)), np.zeros(len(every), np.int32)
-        sole_row[[ordinal[path] for path in soles]] = terms.exists_row[list(soles.values())]
-        leaders: dict[object, int] = {}
-        leader = [leaders.setdefault(evaluator.run, number) for number, evaluator in enumerate(self.evaluators)]
-        stops = {first: number + 1 for number, first in enumerate(leader)}
-        table, mentions = seeded_table(every, 0), list_pattern_postings(rows, postings, scores, self.strings.tables)
-        conditions = Conditions.without_elements(table, terms, mentions)
-        if side and side.elements and side.elements.index:
-            conditions = Conditions.of(leaders[side.elements.evaluators[0].run], side.elements.index, ordinal)
-        steps = [*variant_steps.tolist(), *(recipe.steps for recipe in (*recipes, *compared))]
-        shapes, near = (side.shapes, side.near) if side else (None, None)
-        near_tables = NearTables.of(near.predicates, searched, ordinal) if near else no_near_tables()
-        self.tables = prepared(
-            Tables(
-                table,
-                terms,
-                variant_start,
-                variant_steps,
-                variant_attribute,
-                lower_map() if any(own & LOWER for own in steps) else NO_MAP,
-                fold_map() if any(own & FOLD for own in steps) else NO_MAP,
-                word_rules(),
-                np.array([nulls.get(name, 0) for name in every], np.int32),
-                np.array([objects.get(name, 0) for name in every], np.int32),
-                sole_row,
-                bool(soles),
-                trigger_start,
-                trigger,
-                np.array(leader, np.int32),
-                np.array([stops[first] for first in leader], np.int32),
-                members if len(members.row) else members._replace(of_row=members.row),
-                np.bincount(members.evaluator),
-                is_untriggered,
-                bool(is_untriggered.any()),
-                required_input,
-                counts[0],
-                counts[1],
-                len(self.evaluators),
-                guards,
-                guard_needles(parts, members.of_row, first_needle, sole_row),
-                rows,
-                CellBounds.of(rows) if derived.evaluators else NO_CELL_BOUNDS,
-                self.strings.tables,
-                Recipes.of(derived.recipes, count, ordinal),
-                leaders[shapes.evaluators[0].run] if shapes else -1,
-                shapes.tables if shapes else no_shapes(),
-                leaders[near.evaluator.run] if near and len(near_tables.base) else -1,
-                near_tables,
-                leaders[side.compared.evaluator.run] if side and side.compared else -1,
-                Comparisons.of(comparisons, ordinal),
-                conditions,
-                mentions,
-                np.zeros(count, np.bool_),
-                max(Sizes(*parts["sizes"].tolist()).match_depth, conditions.match_depth),
-            )
-        )
-        self.families = ComputedFamilies(derived, self.tables.was_served)
-        plain = {name for name in names if parse_derivation(name) is None and fields_prefix(name) is None}
-        plain -= {names[attribute] for attribute in soles.values()}
+        self.tables = tables = prepared(self._derive(parts, side, derived, names, members))
+        self.families = ComputedFamilies(derived, tables.was_served)
+        self.documents = None
+        differences = {len(derived.evaluators) + n: one for n, one in (side.differences if side else {}).items()}
+        if derived.counted or differences:
+            self.documents = DocumentTests(derived.counted, tables.count_attribute, differences)
         reads = [
             evaluator.reads if is_unguarded else Projection(evaluator.reads.names, paths=evaluator.reads.paths)
-            for evaluator, is_unguarded in zip(self.evaluators, guards.is_unguarded, strict=False)
+            for evaluator, is_unguarded in zip(self.evaluators, tables.guards.is_unguarded, strict=False)
         ]
-        self.projection = Projection.union(
-            [Projection(frozenset([*plain, *bases, *soles]), paths=frozenset(soles)), *reads]
-        )
+        self.projection = Projection.union([names.projection, *reads])
         has_unscanned_paths = self.projection.paths != self.projection.scanned_paths
         self.reads_documents = has_unscanned_paths or any(evaluator.reads_documents for evaluator in self.evaluators)
 
@@ -207,13 +113,79 @@ class SegmentTables:
         if self.may_widen:
             self.projection = Projection.union([self.projection, Projection(prefixes=self.prefixes)])
 
+    def _derive(
+        self, parts: Parts, side: SideIndexes | None, derived: DerivedAttributes, names: SegmentNames, members: Members
+    ) -> Tables:
+        rows, postings = load_group(PredicateArrays, parts), load_group(PostingArrays, parts)
+        scores, strings, ordinal = load_group(ScoreArrays, parts), self.strings.tables, names.ordinal
+        table, terms = seeded_table(list(ordinal), 0), TermTables.of(parts, len(ordinal))
+        structure = _list_structure(names, terms)
+        guards = derive_guards(rows, postings, scores, members.of_row, members.evaluator)
+        late_guards, is_late = guard_late_patterns(parts, members, strings.patterns.is_wildcard)
+        evaluators = len(guards.is_unguarded)
+        count_path, count_attribute = np.full((2, evaluators), -1, np.int32)
+        for number, path in derived.counted.items():
+            count_path[number], count_attribute[number] = ordinal[path], ordinal[self.evaluators[number].attributes[0]]
+        leaders: dict[object, int] = {}
+        leader = [leaders.setdefault(evaluator.run, number) for number, evaluator in enumerate(self.evaluators)]
+        stops = {first: number + 1 for number, first in enumerate(leader)}
+        mentions = list_pattern_postings(rows, postings, scores, strings)
+        conditions = Conditions.without_elements(table, terms, mentions)
+        if side and side.elements and side.elements.index:
+            conditions = Conditions.of(leaders[side.elements.evaluators[0].run], side.elements.index, ordinal)
+        shapes, near = (side.shapes, side.near) if side else (None, None)
+        near_tables = NearTables.of(near.predicates, names.searched, ordinal) if near else no_near_tables()
+        variants = [(ordinal[base], steps, attribute) for base, steps, attribute in derived.variants]
+        return Tables(
+            names=table,
+            terms=terms,
+            variants=Variants(*_by_first(variants, len(ordinal), 2)),
+            lower=lower_map() if names.steps & LOWER else NO_MAP,
+            fold=fold_map() if names.steps & FOLD else NO_MAP,
+            words=word_rules(),
+            structure=structure,
+            triggers=_list_triggers(self.evaluators, names, guards, strings.evaluator),
+            leader=np.array(leader, np.int32),
+            leader_stop=np.array([stops[first] for first in leader], np.int32),
+            members=members if len(members.row) else members._replace(of_row=members.row),
+            sizes=np.bincount(members.evaluator),
+            count_path=count_path,
+            count_attribute=count_attribute,
+            first_compiled=len(self.evaluators),
+            guards=guards,
+            needle_guards=guard_needles(parts, members.of_row, strings.first_needle, structure.sole_row),
+            late_guards=late_guards,
+            is_late=is_late,
+            rows=rows,
+            cell_bounds=CellBounds.of(rows) if derived.evaluators else NO_CELL_BOUNDS,
+            strings=strings,
+            recipes=Recipes.of(derived.recipes, evaluators, ordinal),
+            shapes_evaluator=leaders[shapes.evaluators[0].run] if shapes else -1,
+            shapes=shapes.tables if shapes else no_shapes(),
+            near_evaluator=leaders[near.evaluator.run] if near and len(near_tables.base) else -1,
+            near=near_tables,
+            compare_evaluator=leaders[side.compared.evaluator.run] if side and side.compared else -1,
+            comparisons=Comparisons.of(side.comparisons if side else [], ordinal),
+            conditions=conditions,
+            mentions=mentions,
+            was_served=np.zeros(evaluators, np.bool_),
+            match_depth=max(Sizes(*parts["sizes"].tolist()).match_depth, conditions.match_depth),
+        )
 
-def _list_triggers(
-    evaluators: Sequence[Evaluator], ordinal: Mapping[str, int], guards: Guards
-) -> tuple[list[tuple[int, int]], Bools, Int32s]:
-    """Return the pairs of a list of `Tables.trigger` and an evaluator, ``is_untriggered`` and ``required_input``."""
-    attributes, is_unguarded, guarded = len(ordinal), guards.is_unguarded, _find_selective(evaluators, guards)
-    called, is_untriggered = [], np.zeros(len(is_unguarded), np.bool_)
+
+def _list_structure(names: SegmentNames, terms: TermTables) -> Structure:
+    null_row, object_row, sole_row = np.zeros((3, len(names.ordinal)), np.int32)
+    null_row[[names.ordinal[path] for path in names.nulls]] = list(names.nulls.values())
+    object_row[[names.ordinal[path] for path in names.objects]] = list(names.objects.values())
+    sole_row[[names.ordinal[path] for path in names.soles]] = terms.exists_row[list(names.soles.values())]
+    return Structure(null_row, object_row, sole_row, bool(names.soles))
+
+
+def _list_triggers(evaluators: Sequence[Evaluator], names: SegmentNames, guards: Guards, tests: Int32s) -> Triggers:
+    """``tests`` has the evaluator of each attribute's patterns. Those of plain attributes follow the ``evaluators``."""
+    ordinal, is_unguarded, guarded = names.ordinal, guards.is_unguarded, _find_selective(evaluators, guards)
+    attributes, is_untriggered = len(ordinal), np.zeros(len(is_unguarded), np.bool_)
+    called = [(tested, tests.item(tested)) for tested in np.flatnonzero(tests >= len(evaluators)).tolist()]
     for number, evaluator in enumerate(evaluators):
         if evaluator.triggers is not None and number not in guarded:
             called += [(ordinal[name], number) for name in evaluator.triggers]
@@ -226,7 +198,8 @@ def _list_triggers(
         called += [(attributes + FIRST_ARRAY + ordinal[path], number) for path in evaluator.arrays]
     required_input = np.full(len(is_unguarded), -1, np.int32)
     required_input[list(guarded)] = [ordinal[name] for name in guarded.values()]
-    return called, is_untriggered, required_input
+    start, listed = _by_first(called, attributes + FIRST_ARRAY + (attributes if names.soles else 0), 1)
+    return Triggers(start, listed, is_untriggered, bool(is_untriggered.any()), required_input)
 
 
 def _find_selective(evaluators: Sequence[Evaluator], guards: Guards) -> dict[int, str]:

@@ -20,6 +20,7 @@ from tocsin.index.engines.block.translation.functions.recipes import Recipes
 from tocsin.index.engines.block.translation.functions.word_cache import WordCache
 from tocsin.index.engines.block.translation.guards.checks import Survivors
 from tocsin.index.engines.block.translation.guards.derivation import Guards
+from tocsin.index.engines.block.translation.guards.event_keys import EventKeys
 from tocsin.index.engines.block.translation.guards.facts import Facts
 from tocsin.index.engines.block.translation.guards.members import Members
 from tocsin.index.engines.block.translation.guards.programs import Programs
@@ -38,6 +39,58 @@ from tocsin.index.primitives.text.tokeniser import WordRules
 
 
 @bundle
+class Variants(NamedTuple):
+    """The variants of each attribute: int64 [attributes + 1] offsets, and the int32 steps and ordinal of each.
+
+    See `tocsin.index.engines.block.translation.functions.text_steps`.
+    """
+
+    start: Int64s
+    steps: Int32s
+    attribute: Int32s
+
+
+@bundle
+class Structure(NamedTuple):
+    """The predicates that follow from an event's nodes.
+
+    Attributes
+    ----------
+    null_row, object_row
+        int32 [attributes]: the id of the predicates ``explicit_null`` and ``is_object``, or 0.
+    sole_row, has_soles
+        int32 [attributes]: the id of the predicate that a path has exactly one element, or 0; and whether any has one.
+    """
+
+    null_row: Int32s
+    object_row: Int32s
+    sole_row: Int32s
+    has_soles: bool
+
+
+@bundle
+class Triggers(NamedTuple):
+    """What makes an event call for each evaluator.
+
+    Attributes
+    ----------
+    start, evaluator
+        The evaluators that a value or node of each attribute calls for. More lists follow: the evaluators that every
+        event needs, those for an event of unknown structure, and those for several elements at each path.
+    is_untriggered, has_untriggered
+        bool [evaluators]: whether any event needs the evaluator if a guard holds; and whether there is such a one.
+    required_input
+        int32 [evaluators]: the attribute without which an event does not need such an evaluator after all, or -1.
+    """
+
+    start: Int64s
+    evaluator: Int32s
+    is_untriggered: Bools
+    has_untriggered: bool
+    required_input: Int32s
+
+
+@bundle
 class Tables(NamedTuple):
     """What the translation kernels know about a segment.
 
@@ -46,29 +99,19 @@ class Tables(NamedTuple):
     names
         The segment's attributes, followed by the other names that matter: base attributes, paths and triggers. The
         arrays by attribute cover all of them.
-    variant_start, variant_steps, variant_attribute
-        The variants of each attribute; see `tocsin.index.engines.block.translation.functions.text_steps`.
-    null_row, object_row
-        int32 [attributes]: the id of the predicates ``explicit_null`` and ``is_object``, or 0.
-    sole_row, has_soles
-        int32 [attributes]: the id of the predicate that a path has exactly one element, or 0; and whether any has one.
-    trigger_start, trigger
-        The evaluators that a value or node of each attribute calls for. More lists follow: the evaluators that every
-        event needs, those for an event of unknown structure, and those for several elements at each path.
     leader, leader_stop
         int32 [evaluators that Python calls]: the first evaluator with the same ``run``, and the end of those.
     members, sizes
         The members of the evaluators, and int64 [evaluators]: how many each has.
-    is_untriggered, has_untriggered
-        bool [evaluators]: whether any event needs the evaluator if a guard holds; and whether there is such a one.
-    required_input
-        int32 [evaluators]: the attribute without which an event does not need such an evaluator after all, or -1.
     count_path, count_attribute
         int32 [evaluators]: for an evaluator of ``count(path)``, the ordinals of the path and of the count; else -1.
     first_compiled
         Evaluators from this number on test patterns. Python calls the others, unless a kernel stands in for them.
     needle_guards
         Those of `tocsin.index.engines.block.translation.strings.first_search`. Each attribute counts as an evaluator.
+    late_guards, is_late
+        bool [attributes]: whether some pattern of each needs RE2. Those attributes are tested last, so their guards can
+        test everything else: derived attributes, record predicates and the patterns of other attributes.
     shapes_evaluator, near_evaluator, compare_evaluator
         The evaluators of the predicates in ``shapes``, ``near`` and ``comparisons``, or -1. The first is followed by
         those of the further sources of points.
@@ -82,30 +125,23 @@ class Tables(NamedTuple):
 
     names: NameTable
     terms: TermTables
-    variant_start: Int64s
-    variant_steps: Int32s
-    variant_attribute: Int32s
+    variants: Variants
     lower: CaseMap
     fold: CaseMap
     words: WordRules
-    null_row: Int32s
-    object_row: Int32s
-    sole_row: Int32s
-    has_soles: bool
-    trigger_start: Int64s
-    trigger: Int32s
+    structure: Structure
+    triggers: Triggers
     leader: Int32s
     leader_stop: Int32s
     members: Members
     sizes: Int64s
-    is_untriggered: Bools
-    has_untriggered: bool
-    required_input: Int32s
     count_path: Int32s
     count_attribute: Int32s
     first_compiled: int
     guards: Guards
     needle_guards: Guards
+    late_guards: Guards
+    is_late: Bools
     rows: PredicateArrays
     cell_bounds: CellBounds
     strings: StringTables
@@ -163,6 +199,7 @@ class TranslationScratch(NamedTuple):
     patterns: PrefilterScratch
     facts: Facts
     element_facts: Facts
+    keys: EventKeys
     survivors: Survivors
     stack: Stack
     near: NearScratch
@@ -177,25 +214,32 @@ class TranslationScratch(NamedTuple):
     @classmethod
     def of(cls, tables: Tables, confirm: Callback, words: WordCache) -> TranslationScratch:
         """Allocate the scratch space for a segment."""
-        attributes, evaluators, strings = len(tables.null_row), len(tables.guards.is_unguarded), tables.strings
+        attributes, evaluators = len(tables.structure.null_row), len(tables.guards.is_unguarded)
+        strings = tables.strings
         tests = len(strings.patterns.is_wildcard) + len(strings.needles.offsets) - 1
-        return cls(  # type: ignore[call-arg]
-            *(np.zeros(1, np.int64), np.zeros(evaluators, np.int64), np.empty(evaluators, np.int32)),
-            np.zeros(len(tables.leader), np.int64),
-            np.zeros(attributes if tables.has_soles else 0, np.int64),
-            np.zeros(len(tables.needle_guards.is_unguarded), np.int64),
-            np.zeros(tables.guards.first_in, np.int32),
-            np.zeros((attributes if (tables.count_path >= 0).any() else 0, len(TALLY)), np.int64),
-            NeedleScratch.of(strings.needles),
-            PrefilterScratch.of(strings.patterns.prefilter),
-            Facts.allocate(tables.guards.first_in if evaluators or tests else 0, tests, tables.rows),
-            allocate_facts(tables.conditions),
-            Survivors.allocate(len(tables.members.evaluator)),
-            Stack.allocate(),
-            NearScratch.of(tables.near),
-            confirm,
-            words,
-            np.zeros((len(tables.comparisons.start), SPAN_COLUMNS), np.int64),
-            *(np.empty(size, np.int32) for size in (evaluators, len(tables.shapes.arrays.row), tables.match_depth)),  # type: ignore[arg-type]
-            np.zeros(len(tables.mentions.start), np.int64),
+        keys = max(len(guards.key_start) for guards in (tables.guards, tables.needle_guards, tables.late_guards))
+        return cls(
+            clock=np.zeros(1, np.int64),
+            state=np.zeros(evaluators, np.int64),
+            called=np.empty(evaluators, np.int32),
+            requested=np.zeros(len(tables.leader), np.int64),
+            elements=np.zeros(attributes if tables.structure.has_soles else 0, np.int64),
+            needs_search=np.zeros(len(tables.needle_guards.is_unguarded), np.int64),
+            row_entry=np.zeros(tables.guards.first_in, np.int32),
+            tally=np.zeros((attributes if (tables.count_path >= 0).any() else 0, len(TALLY)), np.int64),
+            needles=NeedleScratch.of(strings.needles),
+            patterns=PrefilterScratch.of(strings.patterns.prefilter),
+            facts=Facts.allocate(tables.guards.first_in if evaluators or tests else 0, tests, tables.rows),
+            element_facts=allocate_facts(tables.conditions),
+            keys=EventKeys.allocate(keys, len(tables.rows.ladder_range_start)),
+            survivors=Survivors.allocate(len(tables.members.evaluator)),
+            stack=Stack.allocate(),
+            near=NearScratch.of(tables.near),
+            confirm=confirm,
+            words=words,
+            spans=np.zeros((len(tables.comparisons.start), SPAN_COLUMNS), np.int64),
+            request_stop=np.empty(evaluators, np.int32),
+            shape_rows=np.empty(len(tables.shapes.arrays.row), np.int32),
+            frames=np.empty(tables.match_depth, np.int32),
+            verdicts=np.zeros(len(tables.mentions.start), np.int64),
         )

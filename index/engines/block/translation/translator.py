@@ -21,7 +21,7 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
 from tocsin.index.engines.block.translation import kernels
 from tocsin.index.engines.block.translation.entries.pruning import needs_pruning, prune_values
 from tocsin.index.engines.block.translation.functions.word_cache import WordConverter
-from tocsin.index.engines.block.translation.guards.batches import hash_survivors, keep_survivors, list_batch
+from tocsin.index.engines.block.translation.guards.batches import hash_survivors, keep_survivors, list_batch, list_pairs
 from tocsin.index.engines.block.translation.guards.checks import TOO_MANY
 from tocsin.index.engines.block.translation.guards.stamps import STATES
 from tocsin.index.engines.block.translation.segment_tables import SegmentTables
@@ -53,6 +53,9 @@ FEW_MEMBERS = 4
 
 _BATCHES_PER_MEMBER = 2
 """All are also decided if the average member would be in more batches than this: each has a fixed cost."""
+
+_PAIRS_PER_EVENT = 16
+"""With more survivors than this for the average event, batches waste little."""
 
 
 class Coverage(Protocol):
@@ -208,6 +211,16 @@ class _Results:
                 batches.append((np.sort(rest[:size]), places))
             rest, budget = rest[size:], budget - count
         return batches
+
+    def pair_survivors(self, events: Int64s) -> Int64s | None:
+        assert self.running is not None
+        members = len(self._segment.evaluators[self.running[0]].attributes)
+        if members <= FEW_MEMBERS:
+            return None
+        pairs = np.empty((2, _PAIRS_PER_EVENT * len(events)), np.int64)
+        arguments = self._tables, self._scratch, *self.running
+        count = list_pairs(*arguments, events, members // 2, pairs, self._translation.block)
+        return None if count == TOO_MANY else pairs[:, :count]
 
     def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
         if self.running and len(rows) > MANY_TRUTHS * len(event):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import accumulate, compress
@@ -16,9 +16,9 @@ from tocsin.index.engines.block.translation.functions.recipes import Recipe, com
 from tocsin.index.engines.block.translation.functions.text_steps import UNACCENT, VARIANT_STEPS
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
 from tocsin.index.events.any_field import group_by_depth, with_fields
-from tocsin.index.events.column import Entries, Texts
+from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.derivations import Family, families
-from tocsin.index.events.derived_columns import iter_columns
+from tocsin.index.events.derived_columns import is_interpreted, iter_columns, paired_columns
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.one_event import MAX_ATTRIBUTES, read_values
@@ -126,7 +126,7 @@ def _of_fields(ordinals: Mapping[str, int]) -> Evaluator:
             entries = Entries(events.astype(np.int32)[extended.entry_event], extended.term, extended.weight)
             results.add_values(attribute[extended.term_attribute], extended.keys, entries)
         for family, own in members.items():
-            _add_columns(family, own, extended, events, results)
+            _add_columns(iter_columns(extended, family), own, events, results)
 
     def run(block: EventBlock, events: Int64s, results: Results) -> None:
         chosen = block.select(events, prefixes)
@@ -145,6 +145,13 @@ def _ordinals_of(family: Family, ordinals: Mapping[str, int]) -> Int32s:
 
 def _run_family(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s, results: Results) -> None:
     block.used_families.append((family,))
+    is_paired = block.size > 1 and is_interpreted(family) and family not in block.columns
+    if is_paired and (pairs := results.pair_survivors(events)) is not None:  # a batch would waste calls of Python
+        chosen = block if 2 * len(events) > block.size else block.select(events)
+        event = pairs[0] if chosen is block else events.searchsorted(pairs[0])
+        columns = paired_columns(chosen, family, event, pairs[1])
+        _add_columns(columns, ordinals, None if chosen is block else events, results)
+        return
     for batch, places in [(events, None)] if family in block.columns else results.batch_survivors(events):
         if places is None:
             _add_members(family, ordinals, block, batch, True, results)
@@ -163,9 +170,9 @@ def _add_members(
     if block.size == 1 and _add_few_values(family, ordinals, block, results):
         return
     if is_whole and (family in block.columns or 2 * len(events) > block.size):
-        _add_columns(family, ordinals, block, None, results)
+        _add_columns(iter_columns(block, family), ordinals, None, results)
     else:
-        _add_columns(family, ordinals, block.select(events), events, results)
+        _add_columns(iter_columns(block.select(events), family), ordinals, events, results)
 
 
 def _add_few_values(family: Family, ordinals: Int32s, block: EventBlock, results: Results) -> bool:
@@ -191,9 +198,9 @@ def _add_few_values(family: Family, ordinals: Int32s, block: EventBlock, results
     return True
 
 
-def _add_columns(family: Family, ordinals: Int32s, block: EventBlock, events: Int64s | None, results: Results) -> None:
-    """Add the values of a family. ``events`` has the numbers of the block's events, if they differ from its own."""
-    for column in iter_columns(block, family):
+def _add_columns(columns: Iterable[Column], ordinals: Int32s, events: Int64s | None, results: Results) -> None:
+    """Add the values of a family. ``events`` has the numbers of the columns' events, if they differ from their own."""
+    for column in columns:
         keys = [number_rows(column.numbers)] if len(column.numbers.whole) else []
         keys += [Texts.of(column.texts).keys] if column.texts else []
         entries = column.entries

@@ -17,6 +17,7 @@ from tocsin.index.engines.block.translation.functions.word_cache import (
 )
 from tocsin.index.events.derived_texts import STEMS
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+from tocsin.index.primitives.text.addresses import ADDRESS_BYTES, write_address
 from tocsin.index.primitives.text.case_maps import MAX_GROWTH, map_case, reverse_text
 from tocsin.index.primitives.text.division import divide_text
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND, copy_bytes
@@ -24,10 +25,10 @@ from tocsin.index.primitives.text.tokeniser import NEEDS_REFERENCE, join_text, p
 from tocsin.schemas.functions.words import SEPARATOR
 from tocsin.schemas.semantics.logic.attribute_names import Step
 
-LOWER, FOLD, REVERSE, UNACCENT, PREPARE, JOIN, DIVIDE, SIGNS, STEM, SPLIT, EMPTY = (1 << bit for bit in range(11))
+LOWER, FOLD, REVERSE, ADDRESS, UNACCENT, PREPARE, JOIN, DIVIDE, SIGNS, STEM, SPLIT, EMPTY = (1 << n for n in range(12))
 """The steps, in the order in which they are applied. `SIGNS` modifies `JOIN`, and `SPLIT` makes each word a value."""
 
-VARIANT_STEPS = LOWER | FOLD | REVERSE
+VARIANT_STEPS = LOWER | FOLD | REVERSE | ADDRESS
 """The steps of a *variant*, which costs about as much as copying its value. Formats before 10 reverse for suffixes."""
 
 _JOINED = PREPARE | JOIN | DIVIDE
@@ -36,6 +37,7 @@ _STEPS = {
     Step("lower", ()): LOWER,
     Step("~fold", ()): FOLD,
     Step("~reverse", ()): REVERSE,
+    Step("~address", ()): ADDRESS,
     Step("unaccent", ()): UNACCENT,
     Step("~joined", ()): _JOINED,
     Step("~signed_joined", ()): _JOINED | SIGNS,
@@ -56,7 +58,7 @@ def compile_steps(functions: Sequence[Step]) -> int | None:
             steps |= STEM
             continue
         more = _STEPS.get(function, 0)
-        if more & -more <= steps or steps & JOIN:
+        if more & -more <= steps or steps & (JOIN | ADDRESS):
             return None
         steps |= more
     return steps
@@ -75,6 +77,8 @@ def append_texts(tables, scratch, attribute, steps, start, stop, translated):  #
         start, stop = stem_words(scratch.words, attribute, start, stop, translated)
     if stop < 0:
         return stop
+    if steps & ADDRESS and start == stop:  # an invalid address has no key
+        return np.int64(DONE)
     keys = translated.keys
     if not steps & SPLIT:
         if not (reserve(translated, TERMS, 1) & reserve(translated, KEY_BYTES, KIND_BYTES)):
@@ -113,12 +117,15 @@ def apply_steps(tables, scratch, steps, start, stop, translated):  # type: ignor
                 if stop < 0:
                     break
             to = max(stop, translated.size[KEY_BYTES] + KIND_BYTES)
-            if not reserve(translated, KEY_BYTES, to - translated.size[KEY_BYTES] + MAX_GROWTH * (stop - start) + 1):
+            most = ADDRESS_BYTES if step == ADDRESS else MAX_GROWTH * (stop - start) + 1
+            if not reserve(translated, KEY_BYTES, to - translated.size[KEY_BYTES] + most):
                 return start, np.int64(NO_SPACE)
             if step <= FOLD:
                 end = map_case(tables.lower if step == LOWER else tables.fold, keys, start, stop, to)
             elif step == REVERSE:
                 end = reverse_text(keys, start, stop, to)
+            elif step == ADDRESS:
+                end = write_address(keys, start, stop, keys, to)
             elif step == UNACCENT:
                 end = _copy_ascii(keys, start, stop, to)
             elif step == PREPARE:

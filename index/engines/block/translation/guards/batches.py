@@ -49,6 +49,22 @@ def list_batch(tables, scratch, first, stop, events, most, translated):  # type:
 
 
 @kernel
+def list_pairs(tables, scratch, first, stop, events, most, pairs, translated):  # type: ignore[no-untyped-def]
+    """Write each event with the place of each of its survivors to ``pairs`` (int64 [2, capacity]).
+
+    Return their number, or `TOO_MANY` if they do not fit. The other arguments are those of `list_batch`.
+    """
+    n = np.int64(0)
+    for event in events:
+        count = list_survivors(tables, scratch, first, stop, event, most, np.int64(0), translated)
+        if count == TOO_MANY or n + count > pairs.shape[1]:
+            return np.int64(TOO_MANY)
+        for member in scratch.survivors.listed[:count]:
+            pairs[0, n], pairs[1, n], n = event, tables.members.place[member], n + 1
+    return n
+
+
+@kernel
 def keep_survivors(tables, scratch, first, stop, event, start, rows, kept_start, kept, translated):  # type: ignore[no-untyped-def]
     """Copy the arguments of `Results.add_truths`, without the predicates that are known not to survive."""
     survivors, listed = scratch.survivors, np.int64(TOO_MANY)

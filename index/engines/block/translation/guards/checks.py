@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import LAST, MATCH_ALL, NEGATED, ROW_SHIFT, Int32s, Int64s
+from tocsin.index.engines.block.format.layout import LAST, NEGATED, ROW_SHIFT, Int32s, Int64s
+from tocsin.index.engines.block.translation.guards.event_keys import list_keys
 from tocsin.index.engines.block.translation.guards.facts import forget_terms, is_true, note_hits, note_terms
 from tocsin.index.engines.block.translation.guards.stamps import CALLED, NEEDED
 from tocsin.index.primitives.columns.lower_bound import lower_bound
@@ -20,9 +21,6 @@ from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 TOO_MANY = -1
 """In place of a number of survivors: the evaluator's index is cheaper."""
-
-_VISITED = 2
-"""In `Facts.is_set`: the predicate is true, and its guards have been tested."""
 
 
 @bundle
@@ -49,17 +47,13 @@ def apply_guards(tables, scratch, translated, first, stop, count):  # type: igno
     guards, facts, state, terms = tables.guards, scratch.facts, scratch.state, translated.log_term[first:stop]
     called, needed = scratch.clock[0] + CALLED, scratch.clock[0] + NEEDED
     _note_event(facts, terms, translated)
-    for i in range(-1, 2 * len(terms) + facts.hits[0]):
-        key = _find_key(i, facts, terms, translated)
-        if key + 1 >= len(guards.key_start) or facts.is_set[key] == _VISITED:
-            continue
-        facts.is_set[key] = _VISITED
+    for key in scratch.keys.listed[: list_keys(guards, facts, terms, translated, scratch.keys)]:
         for run in range(guards.key_start[key], guards.key_start[key + 1]):
             evaluator = guards.run_evaluator[run]
             is_new = state[evaluator] < called
             is_open = state[evaluator] == called
-            if is_new and tables.is_untriggered[evaluator]:
-                is_open = _has_input(tables.required_input[evaluator], terms, translated)
+            if is_new and tables.triggers.is_untriggered[evaluator]:
+                is_open = _has_input(tables.triggers.required_input[evaluator], terms, translated)
             if is_open and _run_holds(guards, run, tables.rows, facts, terms, translated):
                 if is_new:
                     scratch.called[count] = evaluator
@@ -80,16 +74,14 @@ def _has_input(attribute, terms, translated):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def is_needed(guards, evaluator, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+def is_needed(guards, evaluator, rows, scratch, terms, translated):  # type: ignore[no-untyped-def]
     """Return whether one of an evaluator's guards holds for the event whose ``terms`` have just been noted."""
-    for i in range(-1, 2 * len(terms)):
-        key = _find_key(i, facts, terms, translated)
-        if key + 1 < len(guards.key_start) and facts.is_set[key] != _VISITED:
-            facts.is_set[key], stop = _VISITED, guards.key_start[key + 1]
-            run = lower_bound(guards.run_evaluator, guards.key_start[key], stop, evaluator)
-            is_listed = run < stop and guards.run_evaluator[run] == evaluator
-            if is_listed and _run_holds(guards, np.int64(run), rows, facts, terms, translated):
-                return True
+    for key in scratch.keys.listed[: list_keys(guards, scratch.facts, terms, translated, scratch.keys)]:
+        stop = np.int64(guards.key_start[key + 1])
+        run = lower_bound(guards.run_evaluator, np.int64(guards.key_start[key]), stop, evaluator)
+        is_listed = run < stop and guards.run_evaluator[run] == evaluator
+        if is_listed and _run_holds(guards, np.int64(run), rows, scratch.facts, terms, translated):
+            return True
     return False
 
 
@@ -100,30 +92,34 @@ def list_survivors(tables, scratch, first, stop, event, most, count, translated)
     Return their new number, or `TOO_MANY` if more than ``most`` members would have to be considered.
     ``translated.offsets`` must still have each event's entries of the first phase.
     """
-    guards, facts, survivors = tables.guards, scratch.facts, scratch.survivors
-    most -= guards.unguarded_start[stop] - guards.unguarded_start[first]
-    if most < 0:
+    guards = tables.guards
+    if most < guards.unguarded_start[stop] - guards.unguarded_start[first]:
         return np.int64(TOO_MANY)
-    survivors.clock[0] += np.int64(count == 0)
-    count = _add_members(
-        guards.unguarded, guards.unguarded_start[first], guards.unguarded_start[stop], count, survivors
-    )
     terms = translated.log_term[translated.offsets[event] : translated.offsets[event + 1]]
-    _note_event(facts, terms, translated)
-    for i in range(-1, 2 * len(terms) + facts.hits[0]):
-        key = _find_key(i, facts, terms, translated)
-        if key + 1 >= len(guards.key_start) or facts.is_set[key] == _VISITED:
-            continue
-        facts.is_set[key], end = _VISITED, np.int64(guards.key_start[key + 1])
+    _note_event(scratch.facts, terms, translated)
+    count = add_survivors(guards, tables.rows, scratch, first, stop, terms, most, count, translated)
+    forget_terms(scratch.facts, terms, translated)
+    return count
+
+
+@kernel
+def add_survivors(guards, rows, scratch, first, stop, terms, most, count, translated):  # type: ignore[no-untyped-def]
+    """Do as `list_survivors`, for any ``guards`` and for the event whose ``terms`` are noted."""
+    facts, survivors = scratch.facts, scratch.survivors
+    begin, end = guards.unguarded_start[first], guards.unguarded_start[stop]
+    most -= end - begin
+    survivors.clock[0] += np.int64(count == 0)
+    count = _add_members(guards.unguarded, begin, end if most >= 0 else begin, count, survivors)
+    for key in scratch.keys.listed[: list_keys(guards, facts, terms, translated, scratch.keys)]:
+        end = np.int64(guards.key_start[key + 1])
         run = lower_bound(guards.run_evaluator, np.int64(guards.key_start[key]), end, first)
         while most >= 0 and run < end and guards.run_evaluator[run] < stop:
             low, high, run = guards.run_start[run], guards.run_start[run + 1], run + 1
             most = most - (guards.member_start[high] - guards.member_start[low]) if low < high else -1
             for guard in range(low, high if most >= 0 else low):
-                if _holds(guards, guard, tables.rows, facts, terms, translated):
+                if _holds(guards, guard, rows, facts, terms, translated):
                     begin = guards.member_start[guard]
                     count = _add_members(guards.member, begin, guards.member_start[guard + 1], count, survivors)
-    forget_terms(facts, terms, translated)
     return count if most >= 0 else np.int64(TOO_MANY)
 
 
@@ -141,16 +137,6 @@ def _note_event(facts, terms, translated):  # type: ignore[no-untyped-def]
     note_terms(facts, terms, translated)
     for term in terms:
         note_hits(facts, translated.hit_row, translated.hit_start[term], translated.hit_stop[term])
-
-
-@inlined
-def _find_key(i, facts, terms, translated):  # type: ignore[no-untyped-def]
-    """Return one of an event's true predicates: `MATCH_ALL` at -1, then two for each term, and then the hits."""
-    if i < 0:
-        return np.int64(MATCH_ALL)
-    if i >= 2 * len(terms):
-        return np.int64(facts.hits[1 + i - 2 * len(terms)])
-    return np.int64(translated.exists_row[terms[i >> 1]] if i & 1 else translated.term_row[terms[i >> 1]])
 
 
 @inlined

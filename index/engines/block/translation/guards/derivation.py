@@ -20,7 +20,6 @@ from tocsin.index.engines.block.format.layout import (
     LAST,
     LINEAR,
     MATCH_ALL,
-    NEGATED,
     POP_LAST,
     PUSH,
     ROW_SHIFT,
@@ -35,7 +34,16 @@ from tocsin.index.engines.block.format.layout import (
     ScoreArrays,
 )
 from tocsin.index.engines.block.format.posting_offsets import decode_head
-from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.engines.block.translation.guards.keys import (
+    NO_KEY_INDEX,
+    NO_USES,
+    KeyIndex,
+    KeyUses,
+    choose_keys,
+    count_sharing,
+    count_uses,
+)
+from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 CHEAP, OPAQUE = -1, -2
@@ -53,13 +61,10 @@ MENTION_WORDS = 5
 MAX_WORDS = 64
 """A guard leaves out the conjuncts that would make it longer than this."""
 
-MAX_KEY_NEEDLES = 32
-"""A guard that requires a list of at most this many needles can be listed under each of them."""
-
 
 @bundle
 class Guards(NamedTuple):
-    """The guards of a segment. Each is listed under a *key*: a term or needle that it requires, or else `MATCH_ALL`.
+    """The guards of a segment. Each is listed under the predicates of one of its conjuncts, or else under `MATCH_ALL`.
 
     Attributes
     ----------
@@ -69,6 +74,8 @@ class Guards(NamedTuple):
         int64 [evaluators + 1], int32: the members of each evaluator that such a posting mentions.
     key_start
         int32 [keys + 1]: the first run of each predicate id, up to the largest key.
+    key_index
+        Finds the keys that are lists or ranges.
     run_evaluator, run_start
         int32 [runs], int64 [runs + 1]: the evaluator and the guards of each run. A run without guards always holds.
     begin, end, words
@@ -85,6 +92,7 @@ class Guards(NamedTuple):
     unguarded_start: Int64s
     unguarded: Int32s
     key_start: Int32s
+    key_index: KeyIndex
     run_evaluator: Int32s
     run_start: Int64s
     begin: Int64s
@@ -99,25 +107,41 @@ class Guards(NamedTuple):
 
 _NO_INT32S, _NO_INT64S = np.zeros(0, np.int32), np.zeros(0, np.int64)
 NO_GUARDS = Guards(
-    *(np.zeros(0, np.bool_), _NO_INT64S, _NO_INT32S, _NO_INT32S, _NO_INT32S, _NO_INT64S, _NO_INT64S, _NO_INT64S),
-    *(_NO_INT32S, _NO_INT64S, _NO_INT32S, 0, 0, 0),
+    is_unguarded=np.zeros(0, np.bool_),
+    unguarded_start=_NO_INT64S,
+    unguarded=_NO_INT32S,
+    key_start=_NO_INT32S,
+    key_index=NO_KEY_INDEX,
+    run_evaluator=_NO_INT32S,
+    run_start=_NO_INT64S,
+    begin=_NO_INT64S,
+    end=_NO_INT64S,
+    words=_NO_INT32S,
+    member_start=_NO_INT64S,
+    member=_NO_INT32S,
+    first_in=0,
+    first_range=0,
+    most=0,
 )
-"""Stands in for guards that are never applied."""
+"""The guards of a segment without members."""
 
 
 @bundle
 class _Found(NamedTuple):
-    """The pairs of a guard and a member, in posting order. ``size`` counts them and the words, even beyond the space.
+    """The guards in posting order, once for each key and member. ``size`` counts those and the words.
 
     With ``lists_postings``, the words are those of `list_mentions` instead, and every member counts as guarded.
-    ``row_member`` is the input, and ``is_key`` tells which predicates can be keys. The arrays from ``guard`` on are
-    scratch space: the current posting's guard, the number of members that it mentions followed by those members,
-    and the last posting that mentioned each.
+    ``row_member`` is the input. The pass that ``is_counting`` bounds the sizes and fills ``uses``, from which
+    `count_sharing` gives the next pass its ``sharing``. The arrays from ``guard`` on are scratch space: the current
+    posting's guard, the number of members that it mentions followed by those members, and the last posting that
+    mentioned each.
     """
 
     row_member: Int32s
-    is_key: Bools
     lists_postings: bool
+    is_counting: bool
+    uses: KeyUses
+    sharing: Int64s
     is_unguarded: Bools
     size: Int64s
     key: Int64s
@@ -130,29 +154,14 @@ class _Found(NamedTuple):
 
 
 def derive_guards(
-    rows: PredicateArrays,
-    postings: PostingArrays,
-    scores: ScoreArrays,
-    row_member: Int32s,
-    evaluator_of: Int32s,
-    first_needle: int | None = None,
+    rows: PredicateArrays, postings: PostingArrays, scores: ScoreArrays, row_member: Int32s, evaluator_of: Int32s
 ) -> Guards:
-    """Return a segment's guards, given each predicate's member, `CHEAP` or `OPAQUE`, and each member's evaluator.
-
-    With the id of the ``first_needle``, short lists of needles can be keys too.
-    """
+    """Return a segment's guards, given each predicate's member, `CHEAP` or `OPAQUE`, and each member's evaluator."""
     first_in, first_range, _, _ = PredicateOffsets.of(rows, postings)
     if not len(evaluator_of):
         return NO_GUARDS._replace(first_in=first_in, first_range=first_range)
-    is_key = np.arange(len(row_member)) < first_in
-    if has_lists := first_needle is not None and first_needle < first_in < first_range:
-        is_short = np.diff(rows.in_start) <= MAX_KEY_NEEDLES
-        is_key[first_in:first_range] = is_short & (list_first_members(rows) >= first_needle)
-    found = _find_guards(postings, scores, row_member, len(evaluator_of), is_key, lists_postings=False)
+    found = _find_guards(postings, scores, row_member, len(evaluator_of), rows)
     key, begin, end = (column[: found.size[0]] for column in (found.key, found.begin, found.end))
-    if has_lists:
-        key, copied = _replace_lists(key, rows, first_in)
-        begin, end = begin[copied], end[copied]
     member, sizes = key.astype(np.int32), np.bincount(evaluator_of)
     runs, counts, order, is_first = _group_runs(key - member + evaluator_of[member], begin, sizes)
     first = np.flatnonzero(is_first)
@@ -163,6 +172,7 @@ def derive_guards(
         unguarded_start=starts_of(unguarded_counts, len(sizes)),
         unguarded=unguarded[evaluator_of[unguarded].argsort(kind="stable")],
         key_start=np.searchsorted(runs >> 32, np.arange((runs >> 32).max(initial=-1) + 2)).astype(np.int32),
+        key_index=KeyIndex.of(rows, first_in, found.uses, np.unique(runs >> 32)),
         run_evaluator=runs.astype(np.int32),
         run_start=starts_of(counts, len(runs)),
         begin=begin[order[first]],
@@ -199,20 +209,11 @@ def list_first_members(rows: PredicateArrays) -> Int32s:
     return 1 + np.where(np.diff(rows.in_start) > 0, np.append(rows.in_term, -1)[rows.in_start[:-1]], -1)
 
 
-def _replace_lists(key: Int64s, rows: PredicateArrays, first_in: int) -> tuple[Int64s, Int64s]:
-    """Repeat each guard whose key is a list under each of its members. Return the keys, and the guard of each."""
-    listed, others = np.flatnonzero(key >> 32 >= first_in), np.flatnonzero(key >> 32 < first_in)
-    lists = (key[listed] >> 32) - first_in
-    lengths = rows.in_start[lists + 1] - rows.in_start[lists]
-    members, listed = 1 + rows.in_term[slice_indices(rows.in_start[lists], lengths)], listed.repeat(lengths)
-    return np.append(key[others], members.astype(np.int64) << 32 | key[listed] & 0xFFFFFFFF), np.append(others, listed)
-
-
 def list_mentions(
     postings: PostingArrays, scores: ScoreArrays, row_member: Int32s, members: int
 ) -> tuple[Int64s, Int32s]:
     """Return each pair of a member and a posting that mentions it. The latter is int32 [pairs, `MENTION_WORDS`]."""
-    found = _find_guards(postings, scores, row_member, members, np.zeros(0, np.bool_), lists_postings=True)
+    found = _find_guards(postings, scores, row_member, members, None)
     return found.key, found.words.reshape(-1, MENTION_WORDS)[found.begin // MENTION_WORDS]
 
 
@@ -221,17 +222,21 @@ def _find_guards(
     scores: ScoreArrays,
     row_member: Int32s,
     members: int,
-    is_key: Bools,
-    lists_postings: bool,
+    rows: PredicateArrays | None,
 ) -> _Found:
+    """Return the guards with their keys. Without ``rows``, list the postings instead."""
     is_unguarded, size = np.zeros(members, np.bool_), np.zeros(2, np.int64)
-    for _ in range(2):  # the first pass finds the unguarded members, and bounds on the sizes
+    uses, sharing = NO_USES if rows is None else KeyUses.allocate(rows, len(row_member)), _NO_INT64S
+    for is_counting in (True, False):
         key, begin, end = np.empty((3, size[0]), np.int64)
         words, size = np.empty(size[1], np.int32), np.zeros(2, np.int64)
         scratch = np.empty(MAX_WORDS, np.int32), np.zeros(members + 1, np.int32), np.full(members, -1)
-        found = _Found(row_member, is_key, lists_postings, is_unguarded, size, key, begin, end, words, *scratch)
+        results = is_unguarded, size, key, begin, end, words
+        found = _Found(row_member, rows is None, is_counting, uses, sharing, *results, *scratch)
         if not is_unguarded.all():
             _list_guards(postings, scores, found)
+            if is_counting and rows is not None:
+                sharing = count_sharing(rows, PredicateOffsets.of(rows, postings).first_in, uses)
     return found
 
 
@@ -311,23 +316,24 @@ def _mention(posting, row, found):  # type: ignore[no-untyped-def]
 
 @kernel
 def _add_guard(length, found):  # type: ignore[no-untyped-def]
-    """Add ``found.guard[:length]`` for each mentioned member. The first key is the most selective one."""
-    key, guard, first = np.int64(MATCH_ALL), found.guard, found.size[0]
-    for i in range(length - 1, -1, -1):
-        is_alone = guard[i] & (LAST | NEGATED) == LAST and (i == 0 or guard[i - 1] & LAST)
-        if is_alone and not found.lists_postings and found.is_key[guard[i] >> ROW_SHIFT]:
-            key = np.int64(guard[i] >> ROW_SHIFT)
-    for member in found.mentioned[1 : 1 + found.mentioned[0]]:
-        found.is_unguarded[member] |= length == 0
-        if not found.is_unguarded[member]:
-            n, found.size[0] = found.size[0], found.size[0] + 1
-            if n < len(found.key):
-                found.key[n], found.begin[n], found.end[n] = (
-                    key << 32 | member,
-                    found.size[1],
-                    found.size[1] + length,
-                )
-    if found.size[0] > first:
-        for i in range(length if found.size[1] + length <= len(found.words) else 0):
+    """Add ``found.guard[:length]`` for each of its keys and each mentioned member."""
+    guard, before = found.guard, found.size[0]
+    first, stop = np.int64(0), np.int64(0)
+    if found.is_counting and not found.lists_postings:
+        count_uses(guard[:length], found.uses)
+        stop = length  # at most each literal becomes a key
+    elif not found.lists_postings:
+        first, stop = choose_keys(guard[:length], found.sharing)
+    for place in range(first, max(stop, first + 1)):
+        key = np.int64(guard[place] >> ROW_SHIFT if place < stop else MATCH_ALL)
+        for member in found.mentioned[1 : 1 + found.mentioned[0]]:
+            found.is_unguarded[member] |= length == 0
+            if not found.is_unguarded[member]:
+                n, found.size[0] = found.size[0], found.size[0] + 1
+                if not found.is_counting:
+                    found.key[n] = key << 32 | member
+                    found.begin[n], found.end[n] = found.size[1], found.size[1] + length
+    if found.size[0] > before:
+        for i in range(0 if found.is_counting else length):
             found.words[found.size[1] + i] = guard[i]
         found.size[1] += length

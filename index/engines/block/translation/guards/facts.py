@@ -62,6 +62,14 @@ def note_hits(facts, rows, start, stop):  # type: ignore[no-untyped-def]
 
 
 @kernel
+def note_grouped(facts, terms, translated):  # type: ignore[no-untyped-def]
+    """Record an event's ``terms`` with all their string predicates, in a block whose hits are grouped."""
+    note_terms(facts, terms, translated)
+    for term in terms:
+        note_hits(facts, translated.test_row, translated.test_start[term], translated.test_start[term + 1])
+
+
+@kernel
 def forget_terms(facts, terms, translated):  # type: ignore[no-untyped-def]
     """Undo `note_terms` and `note_hits`."""
     for row in facts.hits[1 : 1 + facts.hits[0]]:

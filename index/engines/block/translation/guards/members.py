@@ -10,9 +10,9 @@ from typing import NamedTuple, Protocol
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, load_group, read_only
+from tocsin.index.contract.arrays import Bools, Int32s, Int64s, load_group, read_only
 from tocsin.index.contract.engine import Parts
-from tocsin.index.engines.block.format.layout import EndpointArrays, PostingArrays, PredicateArrays, ScoreArrays
+from tocsin.index.engines.block.format.layout import UNION, EndpointArrays, PostingArrays, PredicateArrays, ScoreArrays
 from tocsin.index.engines.block.translation.guards.derivation import (
     CHEAP,
     NO_GUARDS,
@@ -107,9 +107,29 @@ def assign_rows(parts: Parts, rows: PredicateArrays, owner: Int32s, of_patterns:
     direct, endpoints = np.concatenate([owner[-1:], *of_values, *of_tests]), load_group(EndpointArrays, parts)
     axes = np.concatenate([endpoints.number_attribute, endpoints.text_attribute, rows.member_attribute])
     ranges = owner[axes[rows.range_ladder]]
-    outside = ranges[len(ranges) - (len(rows.outside_start) - 1) :]
-    outside[outside == CHEAP] = OPAQUE
+    outside = _find_outside(rows, len(ranges))
+    ranges[outside[ranges[outside] == CHEAP]] = OPAQUE
     return np.concatenate([direct, direct[list_first_members(rows)], ranges])
+
+
+def _find_outside(rows: PredicateArrays, stop: int) -> Int64s:
+    """Return the places of the outside predicates, without the unions, in an array whose ranges end at ``stop``."""
+    count = len(rows.outside_start) - 1
+    return stop - count + np.flatnonzero(rows.range_low[len(rows.range_low) - count :] != UNION)
+
+
+def guard_late_patterns(parts: Parts, members: Members, is_wildcard: Bools) -> tuple[Guards, Bools]:
+    """Return `Tables.late_guards` and `Tables.is_late`. Both are empty if a segment has nothing that could wait."""
+    attribute, is_late = parts["pattern_attribute"], np.zeros(len(parts["attribute_tags"]), np.bool_)
+    is_late[attribute[~is_wildcard]] = True
+    waits = np.append(np.zeros(members.first_pattern, np.bool_), is_late[attribute])
+    if waits.all() or not waits.any():
+        return NO_GUARDS, is_late[:0]
+    rows, postings = load_group(PredicateArrays, parts), load_group(PostingArrays, parts)
+    owner = members.of_row.copy()
+    owner[(owner < 0) | ~waits.take(owner, mode="clip")] = CHEAP
+    owner[_find_outside(rows, len(owner))] = OPAQUE
+    return derive_guards(rows, postings, load_group(ScoreArrays, parts), owner, members.evaluator), is_late
 
 
 def guard_needles(parts: Parts, row_member: Int32s, first_needle: int, sole_row: Int32s) -> Guards:

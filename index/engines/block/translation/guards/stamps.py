@@ -13,4 +13,4 @@ ONE_ELEMENT, SEVERAL_ELEMENTS = range(STATES)
 """The states of a path."""
 
 EVERY_EVENT, UNKNOWN_STRUCTURE, FIRST_ARRAY = range(3)
-"""The lists of `Tables.trigger` that follow the attributes' own. From the last on, there is one for each path."""
+"""The lists of `Triggers` that follow the attributes' own. From the last on, there is one for each path."""

@@ -31,6 +31,9 @@ class Results(Protocol):
         If an event may need more than ``most``, by default half of them, one batch has all events and all members.
         """
 
+    def pair_survivors(self, events: Int64s) -> Int64s | None:
+        """Return each event with the place of each attribute that it needs, as int64 [2, pairs], if those are few."""
+
     def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
         """Make the predicates ``rows[start[i]:start[i + 1]]`` true for ``event[i]``, which must not descend.
 

@@ -1,6 +1,7 @@
 """Serves the requests for those evaluators that a kernel can stand in for, so that Python need not call them.
 
 A kernel serves all of an evaluator's requests or none, because the evaluator may add results for other events too.
+Single events and small blocks need this: a call of an evaluator costs many times as much as the rest of a search.
 """
 
 from __future__ import annotations

@@ -32,7 +32,7 @@ def search_entries(tables, scratch, first, translated):  # type: ignore[no-untyp
         if is_long and not guards.is_unguarded[attribute]:
             if verdicts[attribute] < clock:
                 note_terms(scratch.facts, terms, translated)
-                holds = is_needed(guards, attribute, tables.rows, scratch.facts, terms, translated)
+                holds = is_needed(guards, attribute, tables.rows, scratch, terms, translated)
                 forget_terms(scratch.facts, terms, translated)
                 verdicts[attribute] = clock + (NEEDED if holds else CALLED)
             if verdicts[attribute] != clock + NEEDED:

@@ -1,6 +1,6 @@
 """Drops the pending pairs of a value and a pattern whose answer cannot change a result, so that RE2 need not run.
 
-Guards know only the cheap predicates. Once all else is known, the whole match program of each posting that mentions a
+Guards know only the simple conjuncts. Once all else is known, the whole match program of each posting that mentions a
 pattern can be run, with every unconfirmed test as the program would like it. If no posting matches even so, the pattern
 may stay false.
 """
@@ -16,10 +16,10 @@ from tocsin.index.engines.block.format.layout import (
 )
 from tocsin.index.engines.block.matching.chunks.translated_block import EVENTS, PENDING, TERMS
 from tocsin.index.engines.block.translation.guards.derivation import MENTION_WORDS, OPAQUE, list_mentions
-from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_hits, note_terms
+from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_grouped
 from tocsin.index.engines.block.translation.guards.programs import Programs, may_match
 from tocsin.index.engines.block.translation.strings.string_tests import StringTables
-from tocsin.index.primitives.jit.kernel import inlined, kernel
+from tocsin.index.primitives.jit.kernel import kernel
 
 MAX_POSTINGS = 64
 """A pattern, or a bucket of patterns, that more postings mention is always confirmed."""
@@ -60,7 +60,7 @@ def drop_irrelevant(tables, scratch, translated):  # type: ignore[no-untyped-def
             while 0 <= at < count and pending_term[at] & ~_NEEDED == term:
                 if not pending_term[at] & _NEEDED:
                     if not is_noted:
-                        _note_event(scratch.facts, terms, translated)
+                        note_grouped(scratch.facts, terms, translated)
                         is_noted, scratch.verdicts[0] = True, scratch.verdicts[0] + 2
                     if _may_matter(tables, scratch, np.int64(translated.pending_test[at]), terms, translated):
                         pending_term[at] |= _NEEDED
@@ -73,13 +73,6 @@ def drop_irrelevant(tables, scratch, translated):  # type: ignore[no-untyped-def
             pending_term[n], translated.pending_test[n] = pending_term[pair] & ~_NEEDED, translated.pending_test[pair]
             n += 1
     size[PENDING] = n
-
-
-@inlined
-def _note_event(facts, terms, translated):  # type: ignore[no-untyped-def]
-    note_terms(facts, terms, translated)
-    for term in terms:
-        note_hits(facts, translated.test_row, translated.test_start[term], translated.test_start[term + 1])
 
 
 @kernel

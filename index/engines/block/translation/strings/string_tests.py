@@ -23,7 +23,8 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     TranslatedBlock,
     reserve,
 )
-from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
+from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, add_survivors
+from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_grouped
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.callbacks import call_back
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
@@ -151,16 +152,21 @@ def find_needle_hits(tables, scratch, term, translated):  # type: ignore[no-unty
 
 
 @kernel
-def find_pattern_hits(tables, scratch, translated):  # type: ignore[no-untyped-def]
+def find_pattern_hits(tables, scratch, is_grouped, is_late, translated):  # type: ignore[no-untyped-def]
     """Add the hits and pending pairs of the terms that need their patterns. Return False if they do not fit.
 
-    The flags of finished terms are cleared, so that another call continues in larger buffers.
+    The attributes of `Tables.is_late` wait for the call that ``is_late``. Survivors are listed only if the block
+    ``is_grouped``. The flags of finished terms are cleared, so that another call continues in larger buffers.
     """
     keys, size, candidate = translated.keys, translated.size, scratch.patterns.candidate
     patterns, first_row, is_linked = tables.strings.patterns, tables.strings.first_pattern, False
+    # The late guards would take a pattern that is still pending for false.
+    guards = tables.late_guards if is_late and not size[PENDING] else tables.guards
     for term in range(size[TERMS] if len(patterns.is_wildcard) else 0):
         start, stop = translated.key_offsets[term], translated.key_offsets[term + 1]
         if not translated.needs_patterns[term] or start == stop or keys[start] != TEXT_KIND:
+            continue
+        if len(tables.is_late) and tables.is_late[translated.attribute[term]] and not is_late:
             continue
         if size[EVENTS] == 1 and size[PENDING] >= MAX_PENDING and not call_back(scratch.confirm):
             return False
@@ -169,10 +175,10 @@ def find_pattern_hits(tables, scratch, translated):  # type: ignore[no-untyped-d
         group, start = np.int64(translated.attribute[term]), start + KIND_BYTES
         found = find_literals(patterns, scratch.patterns, group, keys, start, stop, size[KEY_BYTES])
         listed, count = count_listed(patterns.prefilter, scratch.patterns, group, found), np.int64(TOO_MANY)
-        if listed > tables.strings.few_listed:
+        if is_grouped and listed > tables.strings.few_listed:
             if not is_linked:
                 _link_entries(translated)
-            is_linked, count = True, _choose_survivors(tables, scratch, group, term, listed, translated)
+            is_linked, count = True, _choose_survivors(tables, guards, scratch, group, term, listed, translated)
         if count == TOO_MANY:
             count = list_candidates(patterns.prefilter, scratch.patterns, group, found)
         matched, count = decide_wildcards(patterns, scratch.patterns, count, keys, start, stop)
@@ -198,17 +204,22 @@ def _link_entries(translated):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _choose_survivors(tables, scratch, group, term, listed, translated):  # type: ignore[no-untyped-def]
+def _choose_survivors(tables, guards, scratch, group, term, listed, translated):  # type: ignore[no-untyped-def]
     """Find a term's candidates among the survivors of the events that have it. Return their number, or `TOO_MANY`."""
     evaluator, events, count = np.int64(tables.strings.evaluator[group]), np.int64(0), np.int64(0)
     entry = np.int64(translated.derived_first[term])
     while entry >= 0:
         events, entry = events + 1, np.int64(translated.sort_spare[entry])
     most = min(_MEMBERS_PER_LISTED * listed // max(events, 1), tables.sizes[evaluator] // 2)
+    if most < guards.unguarded_start[evaluator + 1] - guards.unguarded_start[evaluator]:
+        return np.int64(TOO_MANY)
     entry = np.int64(translated.derived_first[term])
     while entry >= 0:
         event, entry = np.int64(translated.log_event[entry]), np.int64(translated.sort_spare[entry])
-        count = list_survivors(tables, scratch, evaluator, evaluator + 1, event, most, count, translated)
+        terms = translated.term[translated.offsets[event] : translated.offsets[event + 1]]
+        note_grouped(scratch.facts, terms, translated)
+        count = add_survivors(guards, tables.rows, scratch, evaluator, evaluator + 1, terms, most, count, translated)
+        forget_terms(scratch.facts, terms, translated)
         if count == TOO_MANY:
             return count
     n = np.int64(0)

@@ -1,0 +1,109 @@
+"""Every kind of scope keeps an event from the costly predicates of other tenants, and loses no match."""
+
+import random
+
+import pytest
+
+from tests.contract.support import rows
+from tests.contract.test_survivors import COSTLY, check, draw_record
+from tests.contract.test_two_phases import opened, scanned
+from tests.support.planning import planned
+from tests.support.seeds import seeds
+from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, HITS, REQUESTS
+from tocsin.index.engines.block.translation.guards import keys
+from tocsin.index.engines.block.translation.strings import string_tests
+from tocsin.index.primitives.text.pattern_index import PatternIndex
+
+
+def listed(template, count):
+    return ", ".join(template.format(i) for i in range(count))
+
+
+CHEAP_SCOPES = {
+    "short list": "site in ('s{n}-0', 's{n}-1')",
+    "long list": f"site in ({listed(repr('s{{n}}-{}'), 20)})",
+    "either attribute": "(site = 's{n}-0' or owner = {n})",
+    "prefix": "path starts with '/t{n}/'",
+    "two prefixes": "(path starts with '/t{n}/' or path starts with '/u{n}/')",
+    "nine prefixes": f"path starts with any ('/t{{n}}/', {listed(repr('/u{{n}}/{}/'), 8)})",
+    "union of prefixes": f"path starts with any ('/t{{n}}/', {listed(repr('/u{{n}}/{}/'), 20)})",
+    "suffixes": "path ends with any ('.t{n}', '.u{n}')",
+    "range": "account between {n}00 and {n}99",
+    "range and common term": "kind = 'order' and account >= {n}00 and account <= {n}99",
+    "network": "ip in cidr '10.{n}.0.0/16'",
+    "two networks": "ip in cidr ('10.{n}.0.0/16', '2001:db8:{n}::/48')",
+}
+LATE_SCOPES = {"word": "title has 'brand{n}'", "glob": "path glob '/t{n}/*/*'", "function": "upper(site) = 'S{n}-0'"}
+SCOPES = CHEAP_SCOPES | LATE_SCOPES
+
+OVERLAPPING = (
+    *("account between {n}00 and {m}50", "account > {n}50", "not account between {n}00 and {n}99", "path >= '/t{n}'"),
+    *("site in ('s{n}-0', 's{m}-0', 's1-0', 'x', 'y')", "not title has 'brand{n}'", "not path glob '/t{n}/*/*'"),
+    *("site within ('s{n}-0', 's{m}-0')", "upper(site) within ('S{n}-0')", "path matches '/t{n}/[a-z]/.*'"),
+    f"(path >= '/t{{m}}' or path starts with any ({listed(repr('/t{{n}}/{}'), 20)}))",
+    *("account > {m}00 and account < {n}50", "(account > {n}00 or owner = 1) and account < {m}50"),
+    *("account > {n}00 and (account < {m}50 or kind = 'order')", "account > {n}00 and not account < {m}50"),
+    "not ip in cidr '10.{n}.0.0/16'",
+)
+
+
+def fields_of(n):
+    fields = {"site": f"s{n}-0", "path": f"/t{n}/a/b.t{n}", "account": 100 * n + 7, "title": f"Brand{n} news"}
+    return fields | {"ip": f"10.{n}.3.4", "kind": "order"}
+
+
+def draw_fields(rng, tenants):
+    first, second = (fields_of(rng.randint(1, tenants)) for _ in range(2))
+    first["ip"] = rng.choice((first["ip"], f"::ffff:{first['ip']}", f"2001:DB8:{rng.randint(1, 9)}::1", "none", 7))
+    chosen = {name: rng.choice((one, one, second[name], [one, second[name]])) for name, one in first.items()}
+    return {name: one for name, one in chosen.items() if rng.random() < 0.95}
+
+
+@pytest.mark.parametrize("kind", ["plain elements", "patterns", "numbers", "functions", "comparisons"])
+@pytest.mark.parametrize("seed", seeds(2, 20))
+def test_scoped_tenants_get_the_oracles_scores(seed, kind, monkeypatch):
+    rng, matches = random.Random(seed), 0
+    monkeypatch.setattr(string_tests, "FEW_LISTED", 0)
+    monkeypatch.setattr(keys, "MAX_OVERLAP", 256 if seed % 2 else 2)
+    for count, kinds, tenants in ((12, 12, 4), (60, 30, 12), (160, 2, 90)):
+        scopes = [*rng.choices(list(SCOPES.values()), k=kinds) * 3, *rng.choices(OVERLAPPING, k=kinds // 2)]
+        filters = [
+            rng.choice(scopes).format(n=(n := rng.randint(1, tenants)), m=n + rng.randrange(4))
+            + f" and {rng.choice(('', '', 'not '))}({rng.choice(COSTLY[kind])})".format(
+                n=rng.randrange(3), c=rng.randrange(2, 99)
+            )
+            for _ in range(count)
+        ]
+        records = [draw_record(rng, 3) | draw_fields(rng, tenants) for _ in range(12)]
+        matches += check(filters, records, records[:1], records[1:4])
+    assert matches > 5
+
+
+def check_own_matches(scope, costly, fields):
+    """Return the sizes of the translation of three tenants' events, each of which has matched only its own filter."""
+    matcher = opened(*(f"{scope} and {costly}".format(n=n) for n in range(1, 251)))
+    records = [fields_of(n) | fields for n in (3, 200, 41)]
+    assert [match[:2] for match in rows(matcher, scanned(matcher, records))] == [(0, 2), (1, 199), (2, 40)]
+    return planned(matcher, scanned(matcher, records))[0].size
+
+
+@pytest.mark.parametrize("scope", SCOPES)
+def test_re2_gets_only_the_pattern_of_the_events_tenant(scope, monkeypatch):
+    confirmed, confirm = set(), PatternIndex.confirm
+    monkeypatch.setattr(PatternIndex, "confirm", lambda *call: confirmed.update(call[1]) or confirm(*call))
+    check_own_matches(SCOPES[scope], r"t matches '.*\b(w|x{n})\b.*'", {"t": "v w"})
+    assert len(confirmed) == 3
+    assert min(confirmed) >= 0, "no bucket is matched"
+
+
+@pytest.mark.parametrize("scope", CHEAP_SCOPES)
+def test_a_kernel_tests_only_the_condition_of_the_events_tenant(scope):
+    orders = {"order": [{"total": 500, "region": "x"}, {"total": 400}]}
+    size = check_own_matches(SCOPES[scope], "any order where (total > {n} and not region = 'x')", orders)
+    assert size[REQUESTS] == 0
+    assert size[ENTRIES] + size[HITS] < 30
+
+
+def test_ranges_that_most_events_satisfy_are_no_keys():
+    guards = opened(*(f"price > {n} and t matches '[a-z]{{{n}}}x'" for n in range(100)))._tables.tables.guards
+    assert len(guards.key_index.key) < 10
