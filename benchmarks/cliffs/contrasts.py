@@ -6,35 +6,23 @@ import random
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import count
+from zoneinfo import available_timezones
 
 from benchmarks.cliffs.measure import EVENTS, Row, Side, load, require_equal_matches, time_in_turns, time_matching
 from benchmarks.cliffs.tenants import MANY, TARGET
 from benchmarks.workloads.saved_searches import WORDS
+from tests.limits.cases import instant
 
 ROUTE_TARGET = 3
 """The target for ordinary input that could take a slower route than its baseline."""
 
 _VOCABULARY = WORDS[:2000]
-_ZIPF = [1 / rank for rank in range(1, len(_VOCABULARY) + 1)]
 _UPDATES = 16
-
-
-def _draw_words(rng: random.Random, words: int) -> list[str]:
-    return rng.choices(_VOCABULARY, _ZIPF, k=words)
+_REGIONS = ("Africa/", "America/", "Asia/", "Europe/")
 
 
 def _scaled(number: int, scale: float) -> int:
     return max(EVENTS, round(number * scale))
-
-
-def _patterns(name: str, scale: float) -> Iterator[Row]:
-    rng, few = random.Random(1), 32
-    filters = (rf"t matches '(?i).*\b({'|'.join(_draw_words(rng, 3))})\b.*'" for _ in range(_scaled(MANY, scale)))
-    bodies = [{"filter": text, "scope": f"tenant = 't{n}'"} for n, text in enumerate(filters)]
-    events = [{"tenant": f"t{n % few}", "t": " ".join(_draw_words(rng, 20))} for n in range(EVENTS)]
-    sides = Side(load(bodies), events), Side(load(bodies[:few]), events)
-    require_equal_matches(name, *sides)
-    return time_matching(name, "", *sides, TARGET)
 
 
 def _elements(name: str, scale: float) -> Iterator[Row]:
@@ -53,6 +41,17 @@ def _formulas(name: str, scale: float) -> Iterator[Row]:
     lines = [[{"a": a} for a in rng.sample(range(9), 3)] for _ in range(EVENTS)]
     events = [{"sku": rng.choice(skus), "price": rng.randrange(9), "lines": some} for some in lines]
     return time_matching(name, "", Side(own, events), Side(shared, events), TARGET)
+
+
+def _zones(name: str, scale: float) -> Iterator[Row]:
+    rng, regions = random.Random(1), sorted(zone for zone in available_timezones() if zone.startswith(_REGIONS))
+    zones = regions[: _scaled(300, scale)]
+    own, plain = (
+        load({"filter": f"hour(at{argument}) >= 9", "scope": f"tenant = {n}"} for n, argument in enumerate(arguments))
+        for arguments in ([f", '{zone}'" for zone in zones], [""] * len(zones))
+    )
+    events = [{"tenant": rng.randrange(len(zones)), "at": instant(rng)} for _ in range(EVENTS)]
+    return time_matching(name, "", Side(own, events), Side(plain, events), TARGET)
 
 
 def _zero_weights(name: str, scale: float) -> Iterator[Row]:
@@ -97,9 +96,9 @@ def _updates(name: str, scale: float) -> Iterator[Row]:
 
 
 CONTRASTS: dict[str, Callable[[str, float], Iterator[Row]]] = {
-    "patterns of common words: many tenants against few": _patterns,
     "conditions on elements: two elements against one": _elements,
     "formulas over an array: own constants against a shared one": _formulas,
+    "times: a zone for each tenant against none": _zones,
     "weights: ^0 against ^2": _zero_weights,
     "words: an accent under ignore accents": partial(_other_text, " ignore accents", "café"),
     "words: a dotless i": partial(_other_text, "", "\u0131l\u0131k"),

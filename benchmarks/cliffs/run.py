@@ -1,7 +1,7 @@
 """Find the subscriptions that cost an event time although they cannot match it, and the input that takes a slow route.
 
 Each row is the ratio of two CPU times through `tocsin.Matcher` in one process, seed 1. The workloads are those of
-`benchmarks.cliffs.tenants` and `benchmarks.cliffs.contrasts`.
+`benchmarks.cliffs.tenants`, `benchmarks.cliffs.scopes` and `benchmarks.cliffs.contrasts`.
 
 Command: ``python -m benchmarks.cliffs [CASE ...] [--rows 20] [--scale 1]``, or as a part of ``make compare``
 """
@@ -13,13 +13,17 @@ import os
 import sys
 from collections.abc import Iterable, Sequence
 
-from benchmarks.cliffs import tenants
+from benchmarks.cliffs import scopes, tenants
 from benchmarks.cliffs.contrasts import CONTRASTS
 from benchmarks.cliffs.measure import Row
 from benchmarks.support import command
 from benchmarks.support.tables import format_figures, format_number
 
-CASES = {**CONTRASTS, **dict.fromkeys(tenants.NAMES, tenants.compare_tenants)}
+CASES = {
+    **CONTRASTS,
+    **dict.fromkeys(scopes.SCOPES, scopes.compare_scoped),
+    **dict.fromkeys(tenants.NAMES, tenants.compare_tenants),
+}
 
 
 def main(argv: Sequence[str] | None = None) -> None:

@@ -30,7 +30,7 @@ def compare_tenants(name: str, scale: float) -> Iterator[Row]:
     bodies = [{"filter": case.predicate(n), "scope": f"tenant = 't{n}'"} for n in range(max(FEW, round(MANY * scale)))]
     many, few = load(bodies), load(bodies[:FEW])
     for shape, size in _SHAPES.items():
-        drawn = [_draw_event(case, rng.randrange(FEW), size, rng) for _ in range(EVENTS)]
+        drawn = [draw_event(case, rng.randrange(FEW), size, rng) for _ in range(EVENTS)]
         in_ascii, other = _convert_words(drawn, is_ascii=True), _convert_words(drawn, is_ascii=False)
         for text, events in {"ASCII": in_ascii, "other text": other}.items():
             if events is in_ascii or events != in_ascii:
@@ -39,7 +39,7 @@ def compare_tenants(name: str, scale: float) -> Iterator[Row]:
                 yield from time_matching(name, f"{shape}, {text}", *sides, TARGET)
 
 
-def _draw_event(case: Case, tenant: int, size: int, rng: random.Random) -> dict[str, Any]:
+def draw_event(case: Case, tenant: int, size: int, rng: random.Random) -> dict[str, Any]:
     """Return an event with ``size`` values in each field. Its numbered fields start at the tenant's own."""
     fields = _combine([case.fields(rng, _SMALL_SHARE) for _ in range(size)])
     own = {re.sub(r"(?<=^f)\d+", lambda n: str(tenant + int(n[0])), name): one for name, one in fields.items()}

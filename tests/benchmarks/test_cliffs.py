@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks.cliffs import run, tenants
+from benchmarks.cliffs import run, scopes, tenants
 from benchmarks.cliffs.measure import Row, Side, load, require_equal_matches
 from tests.limits.cases import CASES
 
@@ -18,6 +18,18 @@ def test_a_case_has_a_row_for_each_shape_text_and_size_of_call():
         for text in ("ASCII", "other text")
         for call in ("one event", "blocks of 32")
     ]
+
+
+def test_a_kind_of_scope_has_rows_for_each_costly_predicate():
+    variants = [row.variant for row in scopes.compare_scoped("scope: a network", 0.012)]
+    assert variants == [f"{name}, {call}" for name in scopes.COSTLY for call in ("one event", "blocks of 32")]
+
+
+@pytest.mark.parametrize("name", scopes.SCOPES)
+def test_a_scope_admits_only_the_events_of_its_tenant(name):
+    scope, tenants = scopes.SCOPES[name], (1, 11, 257, 4999)
+    found = load(map(scope.condition, tenants)).match_many(map(scope.fields, tenants))
+    assert [[int(match.id) for match in own] for own in found] == [[0], [1], [2], [3]]
 
 
 def test_sides_with_different_matches_are_rejected():
