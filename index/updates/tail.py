@@ -3,6 +3,7 @@
 A build has a fixed cost, and direct evaluation costs time for each subscription and event. The tail is indexed once its
 evaluation would have cost as much as a build, so the total is at most about twice that of the best choice in hindsight.
 Most events lack the required values of most subscriptions, so the oracle evaluates few of them.
+A program that alternates single changes with matches needs this. Otherwise each change would cost a build.
 
 This is the tail of a `tocsin.Matcher`. The job's is level 0 of `tocsin.index.updates.rebuilds.merge_policy`.
 """

@@ -3,6 +3,8 @@
 Fields repeat across a large set of patterns, so a bulk load converts each distinct field once and shares its tree.
 Fields whose names start with different steps are independent (`tocsin.schemas.imports.event_scopes`): the pattern is
 the AND of their trees. Any other pattern, and all errors, fall back to the full conversion, which reports the cause.
+
+Patterns need this if they repeat fields but cannot be loaded in columns: they have many shapes, or are added singly.
 """
 
 from __future__ import annotations
