@@ -11,7 +11,6 @@ from zoneinfo import available_timezones
 from benchmarks.cliffs.measure import EVENTS, Row, Side, load, require_equal_matches, time_in_turns, time_matching
 from benchmarks.cliffs.tenants import MANY, TARGET
 from benchmarks.workloads.saved_searches import WORDS
-from tests.limits.cases import instant
 
 ROUTE_TARGET = 3
 """The target for ordinary input that could take a slower route than its baseline."""
@@ -50,7 +49,8 @@ def _zones(name: str, scale: float) -> Iterator[Row]:
         load({"filter": f"hour(at{argument}) >= 9", "scope": f"tenant = {n}"} for n, argument in enumerate(arguments))
         for arguments in ([f", '{zone}'" for zone in zones], [""] * len(zones))
     )
-    events = [{"tenant": rng.randrange(len(zones)), "at": instant(rng)} for _ in range(EVENTS)]
+    times = (f"2026-03-01T{rng.randrange(24):02}:{n % 60:02}:00Z" for n in range(EVENTS))
+    events = [{"tenant": rng.randrange(len(zones)), "at": time} for time in times]
     return time_matching(name, "", Side(own, events), Side(plain, events), TARGET)
 
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from benchmarks.cliffs.measure import EVENTS, Row, Side, load, require_equal_matches, time_matching
 from benchmarks.cliffs.tenants import FEW, MANY, TARGET, draw_event
 from benchmarks.workloads.saved_searches import WORDS
-from tests.limits.cases import CASES, Case, template
+from tests.limits.cases import CASES, Case
 
 
 class Scope(NamedTuple):
@@ -32,17 +32,17 @@ def _account(n: int) -> dict[str, Any]:
 
 
 SCOPES = {
-    "scope: an equality": Scope(template("tenant = 't{n}'"), lambda n: {"tenant": f"t{n}"}),
+    "scope: an equality": Scope(lambda n: f"tenant = 't{n}'", lambda n: {"tenant": f"t{n}"}),
     "scope: a list": Scope(lambda n: f"site in ({_list_sites(n)})", lambda n: {"site": f"s{n}-7"}),
-    "scope: a prefix": Scope(template("path starts with '/t{n}/'"), _path),
-    "scope: two prefixes": Scope(template("path starts with any ('/t{n}/', '/old/t{n}/')"), _path),
+    "scope: a prefix": Scope(lambda n: f"path starts with '/t{n}/'", _path),
+    "scope: two prefixes": Scope(lambda n: f"path starts with any ('/t{n}/', '/old/t{n}/')", _path),
     "scope: a range": Scope(lambda n: f"account between {100 * n} and {100 * n + 99}", _account),
     "scope: two bounds": Scope(lambda n: f"account >= {100 * n} and account < {100 * n + 100}", _account),
     "scope: a network": Scope(
-        template("ip in cidr '10.{high}.{low}.0/24'"), lambda n: {"ip": f"10.{n // 256}.{n % 256}.7"}
+        lambda n: f"ip in cidr '10.{n // 256}.{n % 256}.0/24'", lambda n: {"ip": f"10.{n // 256}.{n % 256}.7"}
     ),
-    "scope: a word": Scope(template("title has 'brand{n}'"), lambda n: {"title": f"News of brand{n}"}),
-    "scope: a glob": Scope(template("path glob '/t{n}/*/*'"), _path),
+    "scope: a word": Scope(lambda n: f"title has 'brand{n}'", lambda n: {"title": f"News of brand{n}"}),
+    "scope: a glob": Scope(lambda n: f"path glob '/t{n}/*/*'", _path),
 }
 
 _VOCABULARY = WORDS[:2000]

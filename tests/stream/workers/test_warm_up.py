@@ -234,9 +234,8 @@ def test_no_kernel_is_compiled_after_the_warm_up() -> None:
 def test_the_warm_up_reaches_every_kernel_that_python_can_call():
     """Unlike the test above, this finds a kernel that only a rare input leads to."""
     of_other_engines = {"event_block._fill_plain", "terms._find"}
-    unused_by_the_product = {"groups.select_groups", "min_scores._merge"}
-    in_an_overload = {"nontemporal._whole_lines"}
-    assert set(run(UNCALLED).split()) == of_other_engines | unused_by_the_product | in_an_overload
+    unused_by_the_product = {"min_scores._merge"}
+    assert set(run(UNCALLED).split()) == of_other_engines | unused_by_the_product
 
 
 def test_the_first_stage_has_the_kernels_for_the_example_of_the_readme_and_for_many_such_filters():
