@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing
 from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
@@ -51,15 +51,17 @@ class TransactionalProducer:
         self._source = SourceTopics.of(source)
         self._opened_at = 0.0
         self._create_producer()
-        self._group = Consumer(clients.group_reader(settings, name))
         self._committed_at = time.time()  # unlike the monotonic clock, this advances while the host is suspended
-        try:
-            call_with_retries(self._producer.init_transactions, REQUEST_SECONDS)
-            self._partitions = partitions() if callable(partitions) else partitions
-            self.committed = self._read_committed(self._partitions)
-            log_step("%s: fenced earlier producers; the committed offsets are %s", name, self.committed)
-        except KafkaException as exception:
-            raise self._fatal(exception.args[0], 0.0) from exception
+        with ExitStack() as opened:
+            self._group = opened.enter_context(self._new_reader())
+            try:
+                call_with_retries(self._producer.init_transactions, REQUEST_SECONDS)
+                self._partitions = partitions() if callable(partitions) else partitions
+                self.committed = self._read_committed(self._partitions)
+            except KafkaException as exception:
+                raise self._fatal(exception.args[0], 0.0) from exception
+            opened.pop_all()
+        log_step("%s: fenced earlier producers; the committed offsets are %s", name, self.committed)
 
     def read_metadata(self) -> str:
         """Return the metadata that is committed for the first partition.
@@ -159,7 +161,8 @@ class TransactionalProducer:
             self._producer.abort_transaction(clients.REQUEST_SECONDS)
             if renew:
                 self._renew_id()
-            self._check_no_successor(self._group)
+            with self._new_reader() as group:
+                self._check_no_successor(group)
         except KafkaException as exception:
             error, seconds = cause_of(self._producer, exception.args[0]), time.monotonic() - began
             if error.code() in FENCED and not self.budget.is_quota_timeout(error, seconds):
@@ -175,10 +178,9 @@ class TransactionalProducer:
         That would fence a successor too. So this looks for the traces of one before, and again afterwards.
         """
         log_step("%s: replacing the producer", self.name)
-        # The open transaction may have offsets, which would hold the answer back.
-        configuration = clients.group_reader(self._settings, self.name) | {"isolation.level": "read_uncommitted"}
         try:
-            with closing(Consumer(configuration)) as group:
+            # The open transaction may have offsets, which would hold the answer back.
+            with self._new_reader("read_uncommitted") as group:
                 self._check_token(group)
                 self._check_no_successor(group)
         except KafkaException as exception:
@@ -186,10 +188,15 @@ class TransactionalProducer:
         self._create_producer()
         try:
             call_with_retries(self._producer.init_transactions, REQUEST_SECONDS)
-            self._check_token(self._group)
-            self._check_no_successor(self._group)
+            with self._new_reader() as group:
+                self._check_token(group)
+                self._check_no_successor(group)
         except KafkaException as exception:
             raise self._fatal(exception.args[0], time.monotonic() - began) from exception
+
+    def _new_reader(self, isolation: str = "read_committed") -> closing[Consumer]:
+        """A consumer that has lived through an outage may never reconnect; see `tocsin.stream.kafka.consumer_probe`."""
+        return closing(Consumer(clients.group_reader(self._settings, self.name) | {"isolation.level": isolation}))
 
     def _renew_id(self) -> None:
         """Register an expired transactional id again, unless another producer holds it now.

@@ -11,6 +11,7 @@ from tocsin.stream.base.config.job_log import get_logger
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.java_properties import java_properties
+from tocsin.stream.kafka.repeated_errors import RepeatedErrors
 from tocsin.stream.kafka.token_callback import CALLBACK, TokenCallback
 
 Configuration = dict[str, Any]
@@ -25,6 +26,7 @@ _EVENT_HUBS = re.compile(r"\.servicebus\.(windows\.net|usgovcloudapi\.net|chinac
 LOG = get_logger("tocsin.kafka")
 """Receives librdkafka's log lines, which would otherwise go to the terminal. The job sends them to its log file."""
 LOG.addHandler(logging.NullHandler())
+LOG.addFilter(RepeatedErrors(LOG))
 
 
 def common(settings: Settings) -> Configuration:
@@ -77,9 +79,6 @@ def transactional_producer(settings: Settings, name: str) -> Configuration:
         "enable.sparse.connections": False,
         "connections.max.idle.ms": round(1000 * REQUEST_SECONDS),
         "topic.metadata.refresh.interval.ms": round(1000 * REQUEST_SECONDS / 5),
-        # A restarted broker is briefly missing from the cluster metadata. With the default strategy the client drops
-        # it, and a transaction can then wait indefinitely for that broker as its coordinator.
-        "metadata.recovery.strategy": "none",
     }
     # Larger batches halve the brokers' work. No record waits for this timer, because each commit flushes the queue.
     batching = {"linger.ms": 100}
@@ -122,8 +121,8 @@ def reader(settings: Settings, from_beginning: bool = False) -> Configuration:
     }
 
 
-def spark_options(settings: Settings) -> dict[str, str]:
-    """Return the options of Spark's Kafka source that are the same for every topic."""
+def spark_options(settings: Settings, relocation: str = "") -> dict[str, str]:
+    """Return the options of Spark's Kafka source that are the same for every topic; see `java_properties`."""
     client = resolve_table("kafka.client", settings.kafka.client)
     java = resolve_table("kafka.java", settings.kafka.java)
     consumer = {
@@ -134,7 +133,7 @@ def spark_options(settings: Settings) -> dict[str, str]:
         "request.timeout.ms": str(round(1000 * REQUEST_SECONDS)),
         # Spark's admin client notices a silent broker only when the whole call times out, by default after 60 s.
         **({} if "request.timeout.ms" in java else {"default.api.timeout.ms": str(round(1000 * REQUEST_SECONDS))}),
-        **java_properties(client, java),
+        **java_properties(client, java, relocation),
         "bootstrap.servers": settings.kafka.bootstrap_servers,
         # A subscription or event of an aborted transaction must not match.
         "isolation.level": "read_committed",

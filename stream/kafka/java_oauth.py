@@ -43,7 +43,7 @@ def uses_oidc(client: Mapping[str, str]) -> bool:
     return client.get(METHOD, "").lower() == "oidc"
 
 
-def oauth_login(client: Mapping[str, str]) -> OAuthLogin | None:
+def oauth_login(client: Mapping[str, str], relocation: str = "") -> OAuthLogin | None:
     """Return the login for a token callback or for the client credentials grant, or None if neither is configured."""
     if CALLBACK in client:
         options = {"python": sys.executable, "callback": client[CALLBACK], "argument": client.get(ARGUMENT, "")}
@@ -56,5 +56,6 @@ def oauth_login(client: Mapping[str, str]) -> OAuthLogin | None:
     for extension in filter(None, client.get(EXTENSIONS, "").split(",")):
         name, _, value = extension.partition("=")
         options[f"extension_{name.strip()}"] = value.strip()
-    properties = {name: client[name] for name in OIDC_IDENTICAL if name in client} | {HANDLER_PROPERTY: OIDC_HANDLER}
+    properties = {name: client[name] for name in OIDC_IDENTICAL if name in client}
+    properties[HANDLER_PROPERTY] = relocation + OIDC_HANDLER
     return OAuthLogin(properties, options, (METHOD, EXTENSIONS, *OIDC_IDENTICAL, *OIDC_OPTIONS))

@@ -56,7 +56,7 @@ PASSWORD_LOGINS: Final = {
 KERBEROS_LOGIN: Final = "com.sun.security.auth.module.Krb5LoginModule"
 
 
-def java_properties(client: Properties, java: Properties) -> Java:
+def java_properties(client: Properties, java: Properties, relocation: str = "") -> Java:
     """Translate ``kafka.client`` for the Java client, then apply the overrides from ``kafka.java``.
 
     Properties that only tune librdkafka are dropped.
@@ -67,6 +67,8 @@ def java_properties(client: Properties, java: Properties) -> Java:
         librdkafka properties, with secret references resolved.
     java
         Java client properties.
+    relocation
+        The prefix that a platform has given to the packages of the Java client.
 
     Raises
     ------
@@ -75,7 +77,7 @@ def java_properties(client: Properties, java: Properties) -> Java:
         Or as for `java_stores.with_stores`.
     """
     own_login = not java.keys().isdisjoint(("sasl.jaas.config", java_oauth.HANDLER_PROPERTY))
-    oauth = None if own_login else java_oauth.oauth_login(client)
+    oauth = None if own_login else java_oauth.oauth_login(client, relocation)
     known = (*IDENTICAL, *TRANSLATED, *(() if oauth is None else oauth.translated))
     for name in client:
         if name.startswith(SECURITY) and name not in known:
@@ -83,9 +85,9 @@ def java_properties(client: Properties, java: Properties) -> Java:
     translated = {name: client[name] for name in IDENTICAL if name in client}
     if "security.protocol" in translated:
         translated["security.protocol"] = translated["security.protocol"].upper()
-    translated |= _sasl(client) | _host_names(client)
+    translated |= _sasl(client, relocation) | _host_names(client)
     if oauth is not None:
-        translated |= oauth.properties | {"sasl.jaas.config": _login(java_oauth.LOGIN, oauth.options)}
+        translated |= oauth.properties | {"sasl.jaas.config": _login(relocation + java_oauth.LOGIN, oauth.options)}
     return translated | java_stores.with_stores(client, java)
 
 
@@ -100,14 +102,14 @@ def _require_counterpart(name: str, value: str, java: Properties) -> None:
     )
 
 
-def _sasl(client: Properties) -> Java:
+def _sasl(client: Properties, relocation: str) -> Java:
     mechanism = client.get("sasl.mechanism", client.get("sasl.mechanisms"))
     if mechanism is None:
         return {}
     found = {"sasl.mechanism": mechanism}
     if mechanism in PASSWORD_LOGINS:
         options = {"username": client.get("sasl.username", ""), "password": client.get("sasl.password", "")}
-        found["sasl.jaas.config"] = _login(PASSWORD_LOGINS[mechanism], options)
+        found["sasl.jaas.config"] = _login(relocation + PASSWORD_LOGINS[mechanism], options)
     elif mechanism == "GSSAPI" and "sasl.kerberos.keytab" in client:
         options = {"keyTab": client["sasl.kerberos.keytab"], "principal": client.get("sasl.kerberos.principal", "")}
         found["sasl.jaas.config"] = _login(KERBEROS_LOGIN, {"useKeyTab": "true", "storeKey": "true"} | options)

@@ -29,7 +29,7 @@ BURST, UNREADABLE_AT = 120, 100
 NANOSECONDS = 1_767_225_600_000_000_000
 """A timestamp on which Spark's Kafka reader fails. The job rejects such an event, so it has no notifications."""
 
-IMPATIENT = {"linger.ms": 0, "socket.timeout.ms": 3000, "metadata.recovery.strategy": "none"}
+IMPATIENT = {"linger.ms": 0, "socket.timeout.ms": 3000}
 """Makes the generator's producers leave a silent broker sooner than the job does."""
 
 ONE_AT_A_TIME = {"enable.idempotence": True, "max.in.flight": 1}

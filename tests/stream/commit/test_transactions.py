@@ -155,7 +155,7 @@ def test_aborted_transaction_is_retried_from_its_first_row(broker: Broker, call:
     broker.fail(call, ABORTED, None)
     done = made.commit(BATCH, {0: 5, 1: 7})
     assert broker.calls.count("abort") == 1
-    assert broker.calls[broker.calls.index("abort") + 1 :] == ["committed", "begin", *WHOLE, "commit"]
+    assert broker.calls[broker.calls.index("abort") + 1 :] == ["committed", "close", "begin", *WHOLE, "commit"]
     assert [key for _, key, _ in broker.records] == [b"a", b"b", b"c"]
     assert done.dead_letters == Counter({("e", "event.json"): 1}), "counted for one attempt only"
 
@@ -219,7 +219,7 @@ def test_a_failed_abort_is_done_by_a_new_producer(broker, failure):
     broker.fail("abort", failure)
     made.commit(BATCH, {0: 5, 1: 7})
     after = broker.calls[broker.calls.index("abort") + 1 :]
-    assert after == ["committed", "close", "init", "committed", "begin", *WHOLE, "commit"]
+    assert after == ["committed", "close", "init", "committed", "close", "begin", *WHOLE, "commit"]
     assert [key for _, key, _ in broker.records] == [b"a", b"b", b"c"]
 
 
@@ -253,7 +253,7 @@ def test_large_batch_is_committed_in_parts_and_only_the_failed_part_is_retried(b
     assert broker.calls == [
         *("begin", "produce n a", "produce d b", "offsets e:0:2", "commit"),
         *second,
-        *("commit", "abort", "committed"),
+        *("commit", "abort", "committed", "close"),
         *second,
         "commit",
         *("begin", "produce n d", "offsets e:0:5 e:1:7", "commit"),
@@ -321,4 +321,4 @@ def test_failed_initialization_is_reported(broker: Broker) -> None:
     broker.fail("init", RETRIABLE, FATAL)
     with pytest.raises(TocsinError, match="the Kafka transaction of job-events failed"):
         output(broker)
-    assert broker.calls == ["init", "init"]
+    assert broker.calls == ["init", "init", "close"]

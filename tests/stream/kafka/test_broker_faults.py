@@ -6,11 +6,13 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
+from itertools import product
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
+from tests.faults.proxy import HOST, Proxy
 from tests.support.stream.mock_cluster import BROKERS, MockCluster, Request, mock_cluster
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
@@ -168,6 +170,40 @@ def test_offsets_are_committed_after_the_group_coordinator_left_the_cluster(
         committing = threading.Thread(target=output.commit, args=([], {1: 2}), daemon=True)
         committing.start()
         committing.join(20)
+        assert output.committed == {1: 2}
+
+
+@pytest.mark.usefixtures("short_requests")
+@pytest.mark.parametrize("missing", [BROKERS, (FAULTY,)], ids=["all brokers", "the coordinator"])
+def test_transactions_commit_and_abort_after_brokers_were_missing_from_the_metadata(
+    cluster: MockCluster, missing: tuple[int, ...]
+) -> None:
+    """A broker is missing while it restarts. The last one of a cluster then answers with an empty list."""
+    batch = rows.record_batch(rows.NOTIFICATION, [b"%d" % number for number in range(30)], [b"{}"] * 30)
+    with ExitStack() as stack:
+        proxies = {broker: stack.enter_context(Proxy()) for broker in BROKERS}  # they keep the brokers' addresses
+        for (broker, proxy), server in zip(proxies.items(), cluster.bootstrap_servers.split(","), strict=True):
+            proxy.target = int(server.rpartition(":")[2])
+            cluster.advertise(broker, HOST, proxy.port)
+        servers = ",".join(f"{HOST}:{proxy.port}" for proxy in proxies.values())
+        settings = load_settings(None, [f"kafka.bootstrap_servers={servers}"], {})
+        output = stack.enter_context(closing(TransactionalOutput(settings, "events", INPUT, 3)))
+        output.commit([batch], {1: 1})
+        for broker in missing:
+            cluster.evict(broker)
+        for client in (output._producer, output._group):
+            with suppress(KafkaException):  # the client drops the broker that is answering
+                client.list_topics(INPUT, 1)
+        time.sleep(1)
+        for broker in missing:
+            proxies[broker].target = cluster.restart(broker)
+            cluster.advertise(broker, HOST, proxies[broker].port)
+        for topic, (partition, broker) in product((INPUT, OUTPUT), enumerate(BROKERS)):
+            cluster.elect(topic, partition, broker)
+        cluster.fail(FAULTY, Request.PRODUCE, KafkaError.UNKNOWN_PRODUCER_ID)  # an abort reads the group's offsets
+        committing = threading.Thread(target=output.commit, args=([batch], {1: 2}), daemon=True)
+        committing.start()
+        committing.join(45)
         assert output.committed == {1: 2}
 
 

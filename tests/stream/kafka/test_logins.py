@@ -78,6 +78,23 @@ def test_a_java_login_of_the_user_replaces_the_translated_one(login: dict[str, s
     assert java_properties({"sasl.mechanism": "OAUTHBEARER", **login}, java) == java
 
 
+@pytest.mark.parametrize(
+    ("client", "count"),
+    [
+        ({"sasl.mechanism": "PLAIN"}, 1),
+        ({"sasl.mechanism": "SCRAM-SHA-512"}, 1),
+        ({"sasl.mechanism": "OAUTHBEARER", "oauth_cb": "tokens:fetch"}, 1),
+        ({"sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.method": "oidc"}, 2),
+        ({"sasl.mechanism": "GSSAPI", "sasl.kerberos.keytab": "/k"}, 0),
+    ],
+)
+def test_a_relocated_client_gets_its_own_class_names_and_those_of_the_user_stay(client, count) -> None:
+    own = {"metric.reporters": "org.apache.kafka.Mine"}
+    plain, relocated = java_properties(client, own), java_properties(client, own, "moved.")
+    changed = {name: value for name, value in relocated.items() if value != plain[name]}
+    assert (len(changed), changed) == (count, {name: f"moved.{plain[name]}" for name in changed.keys() - own})
+
+
 def test_an_oidc_grant_without_a_translation_is_rejected() -> None:
     client = {
         "sasl.mechanism": "OAUTHBEARER",

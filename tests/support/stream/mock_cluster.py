@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from enum import IntEnum
 
+import psutil
 from confluent_kafka import cimpl
 
 BROKERS = (1, 2, 3)
@@ -60,6 +61,18 @@ class MockCluster:
         """Leave a broker out of metadata responses, as the controller does with one that has failed."""
         self._call("broker_remove_from_metadata", broker)
 
+    def advertise(self, broker: int, host: str, port: int) -> None:
+        """Give a broker another address in metadata responses, such as that of a proxy."""
+        _library.rd_kafka_mock_broker_set_host_port(self._handle, broker, host.encode(), port)
+
+    def restart(self, broker: int) -> int:
+        """Replace a broker by one with the same id, which metadata responses list again. Return its new port."""
+        self._call("broker_decommission", broker)
+        before = _listening_ports()
+        self._call("broker_add", broker)
+        (port,) = _listening_ports() - before
+        return port
+
     def fail(self, broker: int, request: Request, code: int, times: int = 1) -> None:
         """Answer a broker's next requests of one kind with an error; ``_TRANSPORT`` closes the connection instead."""
         for _ in range(times):
@@ -67,6 +80,10 @@ class MockCluster:
 
     def _call(self, name: str, *arguments: object) -> None:
         assert getattr(_library, f"rd_kafka_mock_{name}")(self._handle, *arguments) == 0, name
+
+
+def _listening_ports() -> set[int]:
+    return {one.laddr.port for one in psutil.Process().net_connections() if one.status == psutil.CONN_LISTEN}
 
 
 @contextmanager

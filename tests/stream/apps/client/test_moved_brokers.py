@@ -19,8 +19,6 @@ from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.group_reader import GroupReader
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.base.config.query_names import alert_topic_of
-from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka import clients
 
 PATIENCE = 90
 
@@ -33,12 +31,6 @@ def settings_that_bootstrap_once(bootstrap):
     """With the default strategy, a rare race has the same effect."""
     settings = settings_of_its_own(BrokerAddress(f"{HOST}:{bootstrap.port}"))
     return replace(settings, kafka=replace(settings.kafka, client={"metadata.recovery.strategy": "none"}))
-
-
-def test_only_transactional_producers_keep_to_the_brokers_that_they_know():
-    settings = load_settings(None, [], {})
-    assert clients.transactional_producer(settings, "name")["metadata.recovery.strategy"] == "none"
-    assert "metadata.recovery.strategy" not in clients.producer(settings) | clients.reader(settings)
 
 
 @pytest.mark.exhaustive  # starts a broker twice
