@@ -43,6 +43,7 @@ class Position(msgspec.Struct, frozen=True):
 
     ``partial`` tells that these offsets may be inside an atomic transaction (see `tocsin.stream.state.barrier`).
     ``rebuilding`` tells that the entries may include ids whose tombstones have expired, until a rebuild drops them.
+    ``event_partitions`` counts the partitions that had an offset at the last start, by their event topic's identity.
     """
 
     source: str = ""
@@ -50,6 +51,7 @@ class Position(msgspec.Struct, frozen=True):
     partial: bool = False
     rebuilding: bool = False
     format: int = FORMAT
+    event_partitions: dict[str, int] = {}
 
     def is_usable(self, source: str) -> bool:
         """Return whether the entries are the accepted subscriptions of this topic, so that an index can follow them."""
