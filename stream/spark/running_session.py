@@ -13,6 +13,8 @@ from tocsin.stream.spark.environment import PYTHON_SETTING
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
+CHECKPOINT_MANAGER = "spark.sql.streaming.checkpointFileManagerClass"
+
 SESSION_SETTINGS = {
     # Write checkpoint files by a plain write and rename, without Hadoop's child process and checksum file for each.
     # Spark passes a session's settings to Hadoop. Those of the context would also reach S3A, which needs the default.
@@ -51,6 +53,9 @@ def configure_session(spark: SparkSession, values: Mapping[str, str]) -> SparkSe
     """Give a session the `SESSION_SETTINGS`, and return it. The job's Spark settings can override those of Hadoop."""
     for name, value in SESSION_SETTINGS.items():
         spark.conf.set(name, values.get(f"spark.hadoop.{name}", value))
+    # Write checkpoint files through the file system that is chosen above.
+    if (manager := values.get(CHECKPOINT_MANAGER) or shims.find_checkpoint_manager()) is not None:
+        spark.conf.set(CHECKPOINT_MANAGER, manager)
     return spark
 
 

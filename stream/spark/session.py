@@ -240,8 +240,6 @@ def spark_settings(
         # Workers must not import from their working directory, which is the user's in local mode.
         "spark.executorEnv.PYTHONSAFEPATH": "1",
         f"spark.executorEnv.{daemon.ENGINE}": job.engine,
-        # Write checkpoint files through the file system that `running_session` chooses.
-        "spark.sql.streaming.checkpointFileManagerClass": shims.checkpoint_manager(),
         # Enough rows per Arrow batch to fill the kernels' blocks.
         "spark.sql.execution.arrow.maxRecordsPerBatch": "10000",
         # Also limit the bytes, or ten thousand large events would be held at once.

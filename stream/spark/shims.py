@@ -45,10 +45,16 @@ _MAP_ARGUMENT = "tocsin.pass"
 # Differences between the versions
 
 
-def checkpoint_manager() -> str:
-    """Return the class that writes checkpoint files through Hadoop's ``FileSystem``."""
-    package = "streaming.checkpointing" if installed_version() >= (4, 1) else "streaming"
-    return f"org.apache.spark.sql.execution.{package}.FileSystemBasedCheckpointFileManager"
+def find_checkpoint_manager() -> str | None:
+    """Return the running JVM's class that writes checkpoint files through Hadoop's ``FileSystem``, if it has one.
+
+    Spark 4.1 has moved it, and so has a platform that reports an earlier version.
+    """
+    for package in ("streaming.checkpointing", "streaming"):
+        if find_class(name := f"org.apache.spark.sql.execution.{package}.FileSystemBasedCheckpointFileManager"):
+            return name
+    _report_loss("FileSystemBasedCheckpointFileManager", "Spark's own choice writes the checkpoints, more slowly")
+    return None
 
 
 def shuffle_cleanup(has_shuffles: bool) -> dict[str, str]:
@@ -358,6 +364,10 @@ def optional_hook(loss: str) -> Iterator[None]:
     except Py4JNetworkError:
         raise
     except (AttributeError, ImportError, TypeError, Py4JError) as error:
-        if loss not in _reported_losses:
-            _reported_losses.add(loss)
-            LOG.warning("this Spark lacks a hook that Tocsin uses (%s), so %s", first_line(error), loss)
+        _report_loss(first_line(error), loss)
+
+
+def _report_loss(hook: str, loss: str) -> None:
+    if loss not in _reported_losses:
+        _reported_losses.add(loss)
+        LOG.warning("this Spark lacks a hook that Tocsin uses (%s), so %s", hook, loss)

@@ -10,6 +10,7 @@ import tocsin.stream
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.jvm.spark_versions import parse_version, require_dataframe_version, require_job_version
 from tocsin.stream.spark import shims
+from tocsin.stream.spark.running_session import CHECKPOINT_MANAGER, open_session
 
 
 @pytest.mark.parametrize("version", ["3.5.10", "4.4.0", "5.0.0.dev1"])
@@ -41,6 +42,16 @@ def test_spark_4_0_collects_garbage_to_delete_the_shuffle_files_of_shards(monkey
         {"spark.cleaner.periodicGC.interval": "1min"},
         {},
     )
+
+
+def test_the_checkpoint_manager_is_the_one_that_the_jvm_has_whatever_version_it_reports(spark, monkeypatch):
+    found = shims.find_checkpoint_manager()
+    assert spark.sparkContext._jvm.java.lang.Class.forName(found).getName() == found
+    monkeypatch.setattr(shims, "installed_version", lambda: (4, 0, 0))
+    assert open_session(spark, {}).spark.conf.get(CHECKPOINT_MANAGER) == found
+    monkeypatch.setattr(shims, "find_class", lambda _: None)
+    monkeypatch.setattr(shims, "_reported_losses", set())
+    assert open_session(spark, {}).spark.conf.get(CHECKPOINT_MANAGER, None) is None
 
 
 def test_hashing_sends_each_row_to_its_partition(spark):
