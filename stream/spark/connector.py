@@ -14,16 +14,17 @@ from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.jars import connector_jars
 from tocsin.stream.base.jvm.spark_home import spark_home
-from tocsin.stream.base.jvm.token_handler import token_handler_jars
+from tocsin.stream.base.jvm.token_handler import RELOCATION, token_handler_jars
+from tocsin.stream.kafka.clients import spark_options
 from tocsin.stream.spark import shims
 from tocsin.stream.spark.environment import is_local, is_submitted
 
-SOURCE = "spark-sql-kafka-0-10_2.13"
+SOURCE, CLIENT = "spark-sql-kafka-0-10_2.13", "kafka-clients"
 
 CLASSES = {
     SOURCE: "org.apache.spark.sql.kafka010.KafkaSourceProvider",
     "spark-token-provider-kafka-0-10_2.13": "org.apache.spark.kafka010.KafkaConfigUpdater",
-    "kafka-clients": "org.apache.kafka.clients.consumer.KafkaConsumer",
+    CLIENT: "org.apache.kafka.clients.consumer.KafkaConsumer",
     "commons-pool2": "org.apache.commons.pool2.KeyedObjectPool",
     "janino": "org.codehaus.janino.Compiler",
     "commons-compiler": "org.codehaus.commons.compiler.ICompiler",
@@ -57,12 +58,23 @@ def missing_jars(settings: Settings) -> list[Path]:
     return [*connector, *token_handler_jars(settings, provided)]
 
 
+def source_options(settings: Settings) -> dict[str, str]:
+    """Return the options of Spark's Kafka source, with the names that the running JVM has for the client's classes."""
+    return spark_options(settings, _find_relocation())
+
+
+def _find_relocation() -> str:
+    """A JVM that has both clients has the relocated one for its connector, and the other for a user's library."""
+    return RELOCATION if shims.find_class(RELOCATION + CLASSES[CLIENT]) else ""
+
+
 def _loaded_jars() -> dict[str, Path]:
     """Return the jar of each artifact on the class path of the running JVM.
 
     Tocsin's own jars do not count. They outlast a Spark context, and the executors of the next one need them again.
     """
-    urls = {artifact: shims.find_class(name) for artifact, name in CLASSES.items()}
+    classes = CLASSES | {CLIENT: _find_relocation() + CLASSES[CLIENT]}
+    urls = {artifact: shims.find_class(name) for artifact, name in classes.items()}
     jars = {artifact: _path_of(url.removeprefix("jar:").partition("!/")[0]) for artifact, url in urls.items() if url}
     own = (cache_folder() / "jars").resolve()
     return {artifact: jar for artifact, jar in jars.items() if jar.parent.resolve() != own}

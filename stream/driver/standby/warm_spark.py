@@ -21,6 +21,7 @@ from tocsin.stream.queries.errors import login_failure, query_error
 from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, QueryPlan
 from tocsin.stream.queries.running_queries import start_query
 from tocsin.stream.queries.worker_pass import map_partitions
+from tocsin.stream.spark.connector import source_options
 from tocsin.stream.workers.matcher import index_reader
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ def rehearse(spark: SparkSession, settings: Settings, ends: clients.BrokerMetada
     with tempfile.TemporaryDirectory(prefix="rehearsal-", dir=settings.job.checkpoint_dir) as folder:
         plan = QueryPlan(topic, len(end), start, REHEARSED_RECORDS, Path(folder, "query"), handle, EVENTS_PAUSE_MS)
         create_checkpoint(plan.checkpoint, topic, start)
-        query = start_query(spark, plan, clients.spark_options(settings), handle)
+        query = start_query(spark, plan, source_options(settings), handle)
         try:
             while query.isActive and last_batches(plan.checkpoint)[1] < 0 and not stop.wait(0.05):
                 pass
