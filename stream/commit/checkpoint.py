@@ -188,6 +188,12 @@ def last_batches(checkpoint: Path) -> tuple[int, int]:
     return begun, done
 
 
+def is_unfinished(checkpoint: Path) -> bool:
+    """Return whether the last micro-batch was started but not completed."""
+    begun, done = last_batches(checkpoint)
+    return begun > done
+
+
 def find_truncated_file(checkpoint: Path) -> Path | None:
     """Return the first checkpoint file that does not end with a JSON object, or None if all are intact.
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -28,11 +28,13 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.monitoring.lag_gauges import LagGauges, TopicLag
 from tocsin.stream.queries.query_plans import QueryPlans
 from tocsin.stream.queries.running_queries import RunningQueries
+from tocsin.stream.spark.connector import source_options
 from tocsin.stream.spark.gateway import NOTICE_SECONDS
 from tocsin.stream.spark.heartbeat import Heartbeat, wake
 from tocsin.stream.spark.scheduler import Scheduler
 from tocsin.stream.state.startup.body_check import check_no_body_is_read
 from tocsin.stream.state.startup.config_checks import notification_encoding
+from tocsin.stream.state.startup.positions import discard_unfinished_events
 from tocsin.stream.state.startup.preparation import StartupState
 from tocsin.stream.state.startup.stop_marker import StopMarker
 
@@ -71,6 +73,7 @@ class ActiveRun:
     def __init__(self, context: JobContext, ends: clients.BrokerMetadata, prepared: StartupState) -> None:
         self._context, self._ends, self._prepared = context, ends, prepared
         self._pin = RunPin(prepared.writer.layout) if prepared.owner else None
+        self._loss = _loss_error(prepared.losses) if context.available_now and prepared.losses else None
         self._alerts = self._alert_feed()
         context.counts.index = prepared.writer.layout
 
@@ -80,7 +83,7 @@ class ActiveRun:
         Raises
         ------
         TocsinError
-            A query or a check has failed.
+            A query or a check has failed, or a scheduled run has skipped deleted events.
         """
         context, prepared = self._context, self._prepared
         outputs = prepared.subscriptions_output, prepared.events_output
@@ -100,6 +103,8 @@ class ActiveRun:
         finally:
             self._alerts.stop_clock()
             end_queries(queries, context.stop, self._mark_stop)
+        if self._loss is not None:  # also after an early stop, because the next run cannot tell
+            raise self._loss
 
     def close(self) -> None:
         """Stop the alert stage, and release the index."""
@@ -109,16 +114,17 @@ class ActiveRun:
             self._pin.release()
 
     def _mark_stop(self) -> None:
-        """Leave the event offsets for the next start, which may lack this checkpoint and the group's offsets."""
+        """Leave the offsets for the next start, which may lack this checkpoint and the groups' offsets."""
         context, prepared = self._context, self._prepared
         topic = state_topic_of(context.settings)
-        if not (context.stop.is_clean and any(written.topic == topic for written in prepared.topics.written)):
+        is_clean = context.stop.requested and context.stop.error in (None, self._loss)
+        if not (is_clean and any(written.topic == topic for written in prepared.topics.written)):
             return
-        outputs = prepared.subscriptions_output, prepared.events_output
+        marker = StopMarker(context.settings, prepared.topics, self._ends, prepared.subscriptions_output)
         try:
             with deadline.within(ANSWER_SECONDS):  # a transaction would wait for minutes
                 self._ends.of(topic)
-            StopMarker(context.settings, prepared.topics.all_events, *outputs).write()
+            marker.write(prepared.events_output.committed)
         except TocsinError as error:
             context.log(f"warning: the stop was not recorded, which matters only if the job's offsets expire: {error}")
 
@@ -148,7 +154,7 @@ class ActiveRun:
         beats = Heartbeat(spark, settings.job.heartbeat_seconds, context.metrics.idle_seconds)
         with beats, ExitStack() as later, stop_on_error(context, queries, tenure):
             awake = wake(spark)
-            queries.start(plans.subscriptions(), clients.spark_options(settings))
+            queries.start(plans.subscriptions(), source_options(settings))
 
             def tell(state: str) -> None:
                 if not tenure.continues(prepared.progress.indexed):
@@ -169,8 +175,9 @@ class ActiveRun:
                 # Before Spark fixes the end offsets, so that the run reaches this reading.
                 reading = self._alerts.read_clock()
                 await_transactions(self._ends, SourceTopics(topics.event_topics), reading, stop, context.log)
+            discard_unfinished_events(context.checkpoint / EVENTS, context.place.address, context.log)
             plan = replace(plans.events(stalled_events), available_now=context.available_now)
-            queries.start(plan, clients.spark_options(settings))
+            queries.start(plan, source_options(settings))
             compactor = later.enter_context(context.compactor(prepared.owner))  # merges would slow the load down
             auditor = later.enter_context(Auditor(prepared.state, prepared.progress, context.instruments.state.add))
             output = "records" if settings.job.forwards else "notifications"
@@ -183,7 +190,7 @@ class ActiveRun:
                 if queries.has_finished() and self._alerts.finish() and compactor.has_finished:
                     supervisor.report()
                     context.log("finished: the available events are matched, and their output is committed")
-                    stop.begin()
+                    stop.begin(self._loss)
 
     def _plans(self) -> QueryPlans:
         context = self._context
@@ -218,6 +225,14 @@ class ActiveRun:
             owner=self._prepared.owner,
             pin=self._pin,
         )
+
+
+def _loss_error(losses: Sequence[str]) -> TocsinError:
+    """A scheduler sees only how a run ends."""
+    return TocsinError(
+        f"{'; '.join(losses)}; the job has continued with the remaining events; run it more often, or raise the "
+        "topic's retention"
+    )
 
 
 def end_queries(queries: RunningQueries, stop: StopRequest, when_finished: Callable[[], None]) -> None:

@@ -111,8 +111,11 @@ def _match(context: JobContext, metadata: clients.BrokerMetadata, damage: str | 
             standby.run(spark, jvm)
         return
     preparation = Preparation(context.settings, context.place, context.checkpoint, metadata, context.log, damage)
-    prepared = preparation.prepare(is_scheduled=context.available_now)
-    with closing(ActiveRun(context, metadata, prepared)) as active, _watched_spark(context) as (spark, _):
+    with (
+        closing(preparation.prepare(is_scheduled=context.available_now)) as prepared,
+        closing(ActiveRun(context, metadata, prepared)) as active,
+        _watched_spark(context) as (spark, _),
+    ):
         active.match(spark, Tenure())
 
 

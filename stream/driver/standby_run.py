@@ -222,7 +222,7 @@ class StandbyRun:
             )
             prepared = preparation.prepare(before_fencing=election.confirm)
             self._preparation = replace(self._preparation, damage=None)
-            with closing(ActiveRun(context, self._ends, prepared)) as active:
+            with closing(prepared), closing(ActiveRun(context, self._ends, prepared)) as active:
                 active.match(spark, tenure)
             reason = "another instance has been elected"
         except TocsinError as error:

@@ -18,6 +18,7 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
+from confluent_kafka import Consumer, TopicPartition
 from pyspark.sql import SparkSession
 from pyspark.sql.streaming import StreamingQueryListener
 
@@ -197,6 +198,33 @@ def test_scheduled_runs_on_new_disks_give_the_output_of_one_run(spark, own, tmp_
     client.publish([{"n": 1}])
     time.sleep(5)
     assert run() == [("quiet", "silent")]
+
+
+def test_a_scheduled_run_matches_what_retention_has_left_and_then_fails_once(spark, own, tmp_path):
+    client, admin, topic = own.client, clients.admin(own.job.settings), own.job.topics.events
+    client.subscribe({"plain": {"filter": "n > 0"}, "invalid": {"filter": "n >"}})
+    [(partition, _), *_] = client.send_all(topic, [("one partition", '{"n": 1}')] * 5)
+    with closing(Consumer(clients.group_reader(own.job.settings, own.job.events_group))) as group:
+        group.commit(offsets=[TopicPartition(topic, number, 0) for number in range(2)], asynchronous=False)
+    for deleted in admin.delete_records([TopicPartition(topic, partition, 3)]).values():
+        deleted.result(30)
+    with (
+        tocsin.spark.start(spark, own.config, available_now=True) as job,
+        pytest.raises(TocsinError, match=f"^3 events of {topic} were deleted before .* raise the topic's retention"),
+    ):
+        job.wait(PATIENCE)
+    client.drain()
+    assert [found["event"]["offset"] for found in client.found] == [3, 4]
+
+    # The run has recorded its stop, so the next one needs neither its disk nor its offsets.
+    for name in ("index", "checkpoint"):
+        shutil.rmtree(tmp_path / name)
+    for deleted in admin.delete_consumer_groups([own.job.events_group, own.job.subscriptions_group]).values():
+        deleted.result(60)
+    with tocsin.spark.start(spark, own.config, available_now=True) as job:
+        assert job.wait(PATIENCE)
+    client.drain()
+    assert (len(client.found), [letter["key"] for letter in client.letters]) == (2, [b"invalid"])
 
 
 def test_the_example_of_the_docstring_ends_when_the_tasks_have_committed(spark, own, tmp_path, monkeypatch):

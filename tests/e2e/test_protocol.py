@@ -67,11 +67,13 @@ def test_a_driver_that_dies_between_any_two_steps_resumes_there(exchange: Exchan
     exchange.crash_at("subscriptions.committed")
     exchange.client.subscribe({"removed": {"filter": "n >= 0", "priority": 100}})
     exchange.publish()
+    unfinished = 1, 0
     for place in ("events.pinned", "events.offsets-sent", "events.committed"):
         exchange.crash_at(place)
         if place == "events.offsets-sent":  # the aborted transaction notified it, but the replay must not
             exchange.client.send_all(job.topics.subscriptions, [("removed", None)])
-        assert last_batches(checkpoint) == (1, 0), f"the batch was not in progress at {place}"
+        assert last_batches(checkpoint) == unfinished, f"the batch was not in progress at {place}"
+        unfinished = 0, -1  # each start discards the checkpoint, so that Spark replays nothing
     job.start()
     exchange.check()
 

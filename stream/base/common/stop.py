@@ -101,11 +101,6 @@ class StopRequest:
         """The time since the stop was requested, or 0."""
         return time.monotonic() - self._began if self.requested else 0.0
 
-    @property
-    def is_clean(self) -> bool:
-        """Whether a stop has been requested, and not because of an error."""
-        return self.requested and self._error is None
-
     def wait(self, seconds: float) -> bool:
         """Wait up to ``seconds`` for a stop request; return whether there is one."""
         return self._requested.wait(seconds)

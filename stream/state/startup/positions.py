@@ -2,6 +2,9 @@
 
 Kafka's committed offsets record which events were delivered, and the manifest records which subscriptions were indexed.
 A checkpoint only plans micro-batches. One that contradicts those records, such as a restored backup, is discarded.
+
+So is one whose last micro-batch is unfinished. Spark would replay that, which several of its releases get wrong
+(SPARK-53560, SPARK-57438), also in a platform's own connector.
 """
 
 from __future__ import annotations
@@ -18,6 +21,7 @@ from tocsin.stream.commit.checkpoint import (
     CheckpointPosition,
     drop_checkpoint,
     foreign_checkpoint_error,
+    is_unfinished,
     last_batches,
     read_positions,
 )
@@ -38,8 +42,9 @@ def position_event_query(
     output: TransactionalOutput,
     say: LogFunction,
     has_standbys: bool = False,
+    report_loss: LogFunction | None = None,
 ) -> Offsets:
-    """Check the event query's offsets, commit those that the group lacks, and discard an outdated checkpoint.
+    """Check the event query's offsets, complete and renew the group's, and discard an outdated checkpoint.
 
     Parameters
     ----------
@@ -59,6 +64,8 @@ def position_event_query(
         Logs each decision.
     has_standbys
         Whether other instances move the group too.
+    report_loss
+        Replaces ``say`` for events that were deleted before they were matched.
 
     Returns
     -------
@@ -82,7 +89,7 @@ def position_event_query(
     for source in sources:
         topic = source.topic
         offsets = check_events(
-            checkpoint, source, output.name, committed[topic], beginnings[topic], ends.of(topic), say
+            checkpoint, source, output.name, committed[topic], beginnings[topic], ends.of(topic), report_loss or say
         )
         if not committed[topic]:
             origin = "the checkpoint's offsets" if offsets else f"events.start ({start})"
@@ -91,7 +98,7 @@ def position_event_query(
         resumed[topic] = offsets if offsets or start == "earliest" else start_offsets(ends, topic, start)
     outdated = _why_outdated(planned, committed, beginnings, has_standbys)
     known = topics.join(resumed)
-    _commit_changes(output, topics.join(beginnings) | known)  # first: the checkpoint may be their only source
+    renew_offsets(output, topics.join(beginnings) | known)  # first: the checkpoint may be their only source
     if outdated is not None:
         say(f"the checkpoint {checkpoint} {outdated}; resuming from the committed offsets of {output.name}")
         discard_event_checkpoint(checkpoint, index)
@@ -103,6 +110,16 @@ def discard_event_checkpoint(checkpoint: Path, index: str) -> None:
     drop_checkpoint(checkpoint)
     for pin in () if SCHEME in index else pins(index):  # in a store, they could be a successor's
         files.remove(pin)
+
+
+def discard_unfinished_events(checkpoint: Path, index: str, log: LogFunction) -> None:
+    """Discard the event query's checkpoint if Spark would replay a micro-batch.
+
+    Call this just before the query starts. Until then, a later start needs the checkpoint for its checks.
+    """
+    if is_unfinished(checkpoint):
+        log("the last micro-batch of events is unfinished; resuming from the committed offsets")
+        discard_event_checkpoint(checkpoint, index)
 
 
 def _why_outdated(
@@ -155,13 +172,14 @@ def position_subscription_query(
     invalid = [partition for partition, offset in committed.items() if offset > end.get(partition, 0)]
     corrected = reported if fits else indexed
     valid = committed | {partition: corrected.get(partition, 0) for partition in invalid}
-    _commit_changes(output, valid | at_least(reported, valid))
-    if fits:
+    renew_offsets(output, valid | at_least(reported, valid))
+    if fits and not is_unfinished(checkpoint):
         return
     if in_doubt := distance(output.committed, indexed):
         say(f"dead letters of {topic} may be missing; reading its last {format_count(in_doubt, 'offset')} again")
     if last_batches(checkpoint)[0] >= 0:
-        if planned is None or not covers(indexed, planned.end):  # the driver follows the topic ahead of the checkpoint
+        is_behind = planned is not None and covers(indexed, planned.end)  # the driver follows the topic without it
+        if not (fits or is_behind):
             say(f"the checkpoint {checkpoint} does not fit the index; resuming {topic} from the indexed offsets")
         drop_checkpoint(checkpoint)
 
@@ -170,6 +188,7 @@ def _equal(left: Offsets, right: Offsets) -> bool:
     return covers(left, right) and covers(right, left)
 
 
-def _commit_changes(output: TransactionalOutput, offsets: Offsets) -> None:
-    if changed := {slot: offset for slot, offset in offsets.items() if output.committed.get(slot) != offset}:
-        output.begin_at(changed)
+def renew_offsets(output: TransactionalOutput, changes: Offsets) -> None:
+    """Commit all offsets of a group, with these changes. A short run would let those of quiet partitions expire."""
+    if offsets := output.committed | changes:
+        output.begin_at(offsets)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -16,25 +17,27 @@ from tocsin.index.segments.word_analyser import check_analyser
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.index_location import IndexLocation
-from tocsin.stream.base.common.offsets import Offsets
+from tocsin.stream.base.common.offsets import Offsets, SourceTopics
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.base.config.query_names import EVENTS, SUBSCRIPTIONS, state_topic_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.commit.checkpoint import drop_checkpoint, last_batches
+from tocsin.stream.commit.checkpoint import drop_checkpoint
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.commit.run_claim import RunClaim
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.job_topics import JobTopics
 from tocsin.stream.kafka.state_topic import open_state_topic
+from tocsin.stream.kafka.topic_identity import TopicIdentity
 from tocsin.stream.kafka.topics import tombstone_retention_seconds
 from tocsin.stream.state.reconciler import Reconciler
 from tocsin.stream.state.startup.alert_log import AlertLog, create_alert_log, open_alert_log
 from tocsin.stream.state.startup.bindings import bind
 from tocsin.stream.state.startup.config_checks import find_setting_warnings
+from tocsin.stream.state.startup.expired_offsets import ExpiredOffsets
 from tocsin.stream.state.startup.index_claim import IndexClaim
 from tocsin.stream.state.startup.offset_checks import check_index
-from tocsin.stream.state.startup.positions import position_event_query, position_subscription_query
+from tocsin.stream.state.startup.positions import position_event_query, position_subscription_query, renew_offsets
 from tocsin.stream.state.startup.recovery import repair_remote, repair_subscription_checkpoint, reset_index
 from tocsin.stream.state.startup.state_loading import StateLoader
 from tocsin.stream.state.startup.stop_marker import StopMarker
@@ -68,6 +71,8 @@ class StartupState:
         The log of the alert policies.
     owner
         The name under which this run owns an index in an object store; empty for a local index.
+    losses
+        Describes the events that were deleted before they were matched, and that this run skips.
     """
 
     topics: JobTopics
@@ -81,6 +86,12 @@ class StartupState:
     claim: RunClaim | None
     alert_log: AlertLog
     owner: str
+    losses: Sequence[str] = ()
+
+    def close(self) -> None:
+        """Close the queries' Kafka clients, if the queries have not done so."""
+        self.subscriptions_output.close()
+        self.events_output.close()
 
 
 @dataclass(frozen=True, eq=False)
@@ -137,10 +148,27 @@ class Preparation:
                 "a compacted topic, and grant the job Read, Write and DescribeConfigs on it"
             )
         create_alert_log(self.settings)
+        with ExitStack() as opened:
+            prepared = self._take_over(topics, state_topic, before_fencing, is_scheduled, opened)
+            opened.pop_all()
+        return prepared
+
+    def _take_over(
+        self,
+        topics: JobTopics,
+        state_topic: TopicIdentity | None,
+        before_fencing: Callable[[], None],
+        is_scheduled: bool,
+        opened: ExitStack,
+    ) -> StartupState:
+        """Fence any job with this name that runs elsewhere, by creating the producers, and resume where it was."""
         before_fencing()
-        # Creating the producers fences any job with this name that runs elsewhere.
-        subscriptions_output = self._subscriptions_output(topics.subscriptions.topic)
+        subscriptions_output = opened.enter_context(closing(self._subscriptions_output(topics.subscriptions.topic)))
         claim = RunClaim(self.settings, subscriptions_output)
+        marker = StopMarker(self.settings, topics, self.ends, subscriptions_output)
+        expired = ExpiredOffsets(marker, self.checkpoint / EVENTS, is_scheduled, self.say)
+        if state_topic is not None:
+            expired.resume_subscriptions()
         retention = tombstone_retention_seconds(self.settings)
         self._position_subscriptions(topics.subscriptions.topic, subscriptions_output)
         owner = f"{self.settings.job.name}, run {secrets.token_hex(8)}" if self.place.is_remote else ""
@@ -148,20 +176,23 @@ class Preparation:
         index_claim = self._claim_index(layout, claim, topics.subscriptions.topic)
         manifest, removals = self._usable_index(topics, subscriptions_output, retention, index_claim)
         before_fencing()
-        events_output = self._events_output(claim)
+        events_output = opened.enter_context(closing(self._events_output(claim)))
         events_output.run_token = subscriptions_output.metadata
+        loader = StateLoader(self.settings, self.place, topics.subscriptions, state_topic, self.ends, self.say)
+        store = self.store or opened.enter_context(closing(StateStore(self.place.folder)))
         if state_topic is not None:
-            marker = StopMarker(self.settings, topics.all_events, subscriptions_output, events_output)
-            has_checkpoint = last_batches(self.checkpoint / EVENTS)[0] >= 0
-            marker.resume(self.ends, self.say, has_checkpoint, is_scheduled)
-        start = self._check_offsets(topics, events_output)
+            expired.resume_events(events_output, lambda: loader.read_event_partitions(store))
+        start, losses = self._check_offsets(topics, events_output)
         before_fencing()
         alert_log = open_alert_log(self.settings, self.ends, self.say)
+        if alert_log.resumed is not None:
+            opened.callback(alert_log.resumed[0].producer.close)
         if not isinstance(alert_log.topic, str):
             topics = replace(topics, written=(*topics.written, alert_log.topic))
         writer = IndexWriter(layout, str(topics.subscriptions), self.settings.job.shards)
-        loader = StateLoader(self.settings, self.place, topics.subscriptions, state_topic, self.ends, self.say)
-        state = loader.load(subscriptions_output, writer, retention, self.store, self.reconciler)
+        committed = SourceTopics(self.settings.topics.event_topics).split(events_output.committed)
+        partitions = {source.topic_text: len(committed[source.topic]) for source in topics.all_events}
+        state = loader.load(subscriptions_output, writer, retention, store, self.reconciler, partitions)
         progress = IndexProgress(writer.latest().version, manifest.absorbed)  # a repair publishes a version
         return StartupState(
             topics=topics,
@@ -175,6 +206,7 @@ class Preparation:
             claim=claim,
             alert_log=alert_log,
             owner=owner,
+            losses=losses,
         )
 
     def check_index(self, topics: JobTopics) -> Manifest:
@@ -251,12 +283,19 @@ class Preparation:
             _rewind(output, end)
         return manifest, removals
 
-    def _check_offsets(self, topics: JobTopics, output: TransactionalOutput) -> Offsets:
-        """Check the checkpoint against the committed offsets, and return the start offsets for a new checkpoint."""
+    def _check_offsets(self, topics: JobTopics, output: TransactionalOutput) -> tuple[Offsets, list[str]]:
+        """Check the checkpoint against the committed offsets. Return a new checkpoint's start, and the losses."""
         checkpoint, start, standby = self.checkpoint / EVENTS, self.settings.events.start, self.settings.job.standby
-        return position_event_query(
-            checkpoint, self.place.address, topics.all_events, start, self.ends, output, self.say, standby
+        losses: list[str] = []
+
+        def report_loss(message: str) -> None:
+            self.say(message)
+            losses.append(message.removeprefix("error: "))
+
+        known = position_event_query(
+            checkpoint, self.place.address, topics.all_events, start, self.ends, output, self.say, standby, report_loss
         )
+        return known, losses
 
 
 def _rewind(output: TransactionalOutput, end: Offsets) -> None:
@@ -265,5 +304,4 @@ def _rewind(output: TransactionalOutput, end: Offsets) -> None:
     Otherwise dead letters of the new records would be skipped. It is unknown which of the records were read before.
     """
     ahead = {partition: 0 for partition, offset in output.committed.items() if offset > end.get(partition, 0)}
-    if ahead:
-        output.begin_at(ahead)
+    renew_offsets(output, ahead)

@@ -69,10 +69,12 @@ class StateLoader:
         retention_seconds: float,
         store: StateStore | None = None,
         reconciler: Reconciler | None = None,
+        event_partitions: dict[str, int] | None = None,
     ) -> SubscriptionState:
         """Return a state that covers at least the indexed offsets. A standby passes what it has open.
 
         If the index is up to date, it is compared with the state and repaired now, and otherwise once it is.
+        ``event_partitions`` is recorded in the `Position`.
 
         Raises
         ------
@@ -93,6 +95,11 @@ class StateLoader:
                 changelog.put_position(store.status.position)
                 changelog.flush()
             store.status.reconciled &= not store.status.position.rebuilding
+            if event_partitions is not None and event_partitions != store.status.position.event_partitions:
+                changed = msgspec.structs.replace(store.status.position, event_partitions=event_partitions)
+                store.status.position = changed
+                changelog.put_position(changed)
+                changelog.flush()
         failpoints.reach("startup.restored")
         maintenance = Maintenance(end, lambda: self.ends.of(self.source.topic), self.state_end, retention_seconds)
         barrier = Barrier(lambda: self.ends.of_all_records(self.source.topic))
@@ -104,6 +111,12 @@ class StateLoader:
             state.maintain(manifest.absorbed)
         state.verify_once(manifest.absorbed, self._log_progress("comparing the index with the state"))
         return state
+
+    def read_event_partitions(self, store: StateStore) -> dict[str, int]:
+        """Return the ``event_partitions`` that the last start has recorded."""
+        with store.transaction():
+            self.restore(store)
+        return store.status.position.event_partitions
 
     def reconciler(self, store: StateStore, writer: IndexWriter | None) -> Reconciler:
         """Return the owner of the agreement between this copy of the state and the index."""

@@ -22,7 +22,11 @@ from tocsin.stream.commit.checkpoint import create_checkpoint
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topic_identity import fetch_identity
-from tocsin.stream.state.startup.positions import position_event_query, position_subscription_query
+from tocsin.stream.state.startup.positions import (
+    discard_unfinished_events,
+    position_event_query,
+    position_subscription_query,
+)
 
 PREFIX = f"p{uuid.uuid4().hex[:8]}"
 A, B, CUT = (f"{PREFIX}-{name}" for name in ("a", "b", "cut"))
@@ -102,7 +106,7 @@ def position_events(group, ends, folder, start="earliest"):
 
 
 class Events(NamedTuple):
-    """``outcome`` is an error's text, or the offsets to resume at and whether Spark continues with the checkpoint."""
+    """``outcome`` is an error's text, or the offsets to resume at and whether the checks keep the checkpoint."""
 
     checkpoint: list
     group: tuple
@@ -163,6 +167,8 @@ def test_event_query_resumes_after_the_delivered_events_or_stops(broker, ends, t
             assert {0: 0, 1: 0} | known == offsets(resumed)
         assert group.on_broker() == {case.topic: offsets(resumed)}
     assert (tmp_path / "events").exists() == bool(pins(tmp_path / "index")) == kept
+    discard_unfinished_events(tmp_path / "events", str(tmp_path / "index"), lambda _: None)
+    assert (tmp_path / "events").exists() == bool(pins(tmp_path / "index")) == (kept and not case.interrupted)
 
 
 @pytest.mark.parametrize(
@@ -240,8 +246,9 @@ class Subscriptions(NamedTuple):
 
 SUBSCRIPTION_CASES = {
     "equal": Subscriptions(DONE, (20, 20), (20, 20), ((20, 20), KEPT)),
-    "batch not published": Subscriptions(BUSY, (20, 20), (20, 20), ((20, 20), KEPT), interrupted=True),
-    "batch published but not committed": Subscriptions(BUSY, (40, 40), (20, 20), ((20, 20), KEPT), interrupted=True),
+    "batch not published": Subscriptions(BUSY, (20, 20), (20, 20), ((20, 20), DISCARDED), interrupted=True),
+    "batch published but not committed": Subscriptions(BUSY, (40, 40), (20, 20), ((20, 20), DISCARDED), True),
+    "group expired during a batch": Subscriptions(BUSY, (40, 40), (), ((20, 20), DISCARDED), interrupted=True),
     "index directory restored": Subscriptions(DONE, (20, 20), (70, 20), ((70, 20), KEPT)),
     "checkpoint restored": Subscriptions(DONE, (70, 20), (70, 20), ((70, 20), DISCARDED)),
     "index inside a restored batch": Subscriptions(BUSY, (70, 30), (70, 30), ((70, 30), DISCARDED), interrupted=True),

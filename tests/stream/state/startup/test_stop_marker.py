@@ -2,20 +2,27 @@
 
 import itertools
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import NewPartitions
 from msgspec.structs import replace
 
 from tests.stream.state.startup.test_positions import write_checkpoint
 from tests.support.stream.own_topics import settings_of_its_own
+from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.index_location import IndexLocation
+from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.state.startup import preparation
 from tocsin.stream.state.startup.preparation import Preparation
 from tocsin.stream.state.startup.stop_marker import StopMarker
+
+MARKERS = Path(__file__).parents[3] / "data" / "stop-markers"
 
 UNKNOWN = "cannot tell which events have been notified. Start the instance that was active last once with job.standby"
 
@@ -30,30 +37,51 @@ class Instances:
         producer = Producer(clients.producer(self.settings))
         for number in range(60):
             producer.produce(self.settings.topics.events, b"{}", partition=number % 2)
+        for partition in range(2):
+            producer.produce(self.settings.topics.subscriptions, b"invalid", b"id", partition=partition)
         assert producer.flush(30) == 0
 
-    def run(self, to=None, stops_cleanly=False, checkpoint=(), standby=True, is_scheduled=False):
-        """Return the offsets at which an instance starts. It then commits the offsets ``to``."""
-        folder = next(self._folders)
-        settings = replace(self.settings, job=replace(self.settings.job, standby=standby))
+    def run(self, to=None, stops_cleanly=False, checkpoint=(), standby=True, is_scheduled=False, start="earliest"):
+        """Return the offsets at which an instance starts. It then commits the offsets ``to``, and the subscriptions."""
+        folder, self.log = next(self._folders), []
+        job, events = replace(self.settings.job, standby=standby), replace(self.settings.events, start=start)
+        settings = replace(self.settings, job=job, events=events)
         place = IndexLocation.of(str(folder / "index"), folder)
         place.folder.mkdir(parents=True)
         write_checkpoint(folder / "events", (settings.topics.events,), checkpoint, interrupted=False)
         with clients.BrokerMetadata(settings) as ends:
-            prepared = Preparation(settings, place, folder, ends, lambda _: None).prepare(is_scheduled=is_scheduled)
-        with closing(prepared.subscriptions_output) as subscriptions, closing(prepared.events_output) as events:
-            start = dict(events.committed)
-            if to is not None:
-                events.begin_at(to)
-            if stops_cleanly:
-                StopMarker(settings, prepared.topics.all_events, subscriptions, events).write()
-        return start
+            preparation = Preparation(settings, place, folder, ends, self.log.append)
+            with closing(preparation.prepare(is_scheduled=is_scheduled)) as prepared:
+                subscriptions, events = prepared.subscriptions_output, prepared.events_output
+                begun, self.reported = dict(events.committed), dict(subscriptions.committed)
+                self.topics = prepared.topics
+                if to is not None:
+                    events.begin_at(to)
+                    subscriptions.begin_at({0: 1, 1: 1})
+                if stops_cleanly:
+                    StopMarker(settings, prepared.topics, ends, subscriptions).write(events.committed)
+        return begun
 
-    def expire_offsets(self):
+    def expire_offsets(self, but=None):
+        """``but`` has the event offsets that remain. Each offset expires by the time of its own commit."""
         admin = clients.admin(self.settings)
         groups = [f"{self.settings.job.name}-{query}" for query in ("events", "subscriptions")]
         for deleted in admin.delete_consumer_groups(groups, request_timeout=120).values():
             deleted.result()
+        if but is not None:
+            with self.group("events") as group:
+                kept = [TopicPartition(self.settings.topics.events, *one) for one in but.items()]
+                group.commit(offsets=kept, asynchronous=False)
+
+    def group(self, query):
+        return closing(Consumer(clients.group_reader(self.settings, f"{self.settings.job.name}-{query}")))
+
+    def golden_key(self, release):
+        """Return the key that a release wrote at the offsets 20 and 25, with the identities of these topics."""
+        key = (MARKERS / release).read_bytes()
+        for name, source in (("events", self.topics.events), ("subscriptions", self.topics.subscriptions)):
+            key = key.replace(f"topic {name} (id golden) of cluster golden".encode(), source.topic_text.encode())
+        return key
 
 
 @pytest.fixture
@@ -66,6 +94,7 @@ def test_an_instance_without_the_latest_checkpoint_resumes_at_the_clean_stop(ins
     assert instances.run(to={0: 20, 1: 25}, stops_cleanly=True) == {0: 0, 1: 0}
     instances.expire_offsets()
     assert instances.run(checkpoint=checkpoint) == {0: 20, 1: 25}
+    assert instances.reported == {0: 1, 1: 1}, "the subscriptions' dead letters would repeat"
 
 
 @pytest.mark.parametrize("standby", [True, pytest.param(False, marks=pytest.mark.exhaustive)])
@@ -83,21 +112,14 @@ def test_after_a_later_run_without_a_clean_stop_only_the_remedy_starts_the_job(i
 @pytest.mark.exhaustive
 def test_offsets_that_an_operator_has_set_take_precedence(instances):
     instances.run(to={0: 20, 1: 25}, stops_cleanly=True)
-    instances.expire_offsets()
-    settings = instances.settings
-    with closing(Consumer(clients.group_reader(settings, f"{settings.job.name}-events"))) as group:
-        group.commit(offsets=[TopicPartition(settings.topics.events, p, 7) for p in (0, 1)], asynchronous=False)
+    instances.expire_offsets(but={0: 7, 1: 7})
     assert instances.run() == {0: 7, 1: 7}
 
 
 @pytest.mark.exhaustive
 def test_a_partition_whose_offset_has_expired_before_the_others_resumes_at_the_clean_stop(instances):
-    """Each offset expires by the time of its own commit, and tasks commit one partition each."""
     instances.run(to={0: 20, 1: 25}, stops_cleanly=True)
-    instances.expire_offsets()
-    settings = instances.settings
-    with closing(Consumer(clients.group_reader(settings, f"{settings.job.name}-events"))) as group:
-        group.commit(offsets=[TopicPartition(settings.topics.events, 0, 20)], asynchronous=False)
+    instances.expire_offsets(but={0: 20})
     assert instances.run() == {0: 20, 1: 25}
 
 
@@ -115,4 +137,60 @@ def test_a_scheduled_run_on_a_new_disk_resumes_at_the_clean_stop_or_refuses(inst
 def test_a_scheduled_run_needs_the_state_topic(instances, monkeypatch):
     monkeypatch.setattr(preparation, "open_state_topic", lambda *_: None)  # as when an ACL denies it
     with pytest.raises(TocsinError, match="records its position in the state topic"):
+        instances.run(standby=False, is_scheduled=True)
+
+
+def test_the_marker_has_its_golden_form_and_that_of_0_6_0_is_read(instances):
+    settings, topic = instances.settings, state_topic_of(instances.settings)
+    instances.run(to={0: 20, 1: 25}, stops_cleanly=True)
+    with clients.BrokerMetadata(settings) as ends:
+        end = ends.of_all_records(topic)[0]
+    *_, records = read_range(clients.reader(settings), topic, 0, 0, end)
+    assert (records[-1].key(), records[-1].value()) == (instances.golden_key("with-subscriptions"), None)
+
+    instances.run(to={0: 1, 1: 1})
+    producer = Producer(clients.producer(settings))
+    producer.produce(topic, None, instances.golden_key("0.6.0"))
+    assert producer.flush(30) == 0
+    instances.expire_offsets()
+    assert instances.run() == {0: 20, 1: 25}
+
+
+def test_each_start_commits_every_offset_of_both_groups_again(instances):
+    """A commit replaces the offset's metadata, and restarts its retention."""
+    instances.run(to={0: 20, 1: 25})
+    topics = instances.settings.topics
+    with instances.group("events") as events, instances.group("subscriptions") as subscriptions:
+        quiet = {events: (topics.events, 25), subscriptions: (topics.subscriptions, 1)}
+        for group, (topic, offset) in quiet.items():
+            group.commit(offsets=[TopicPartition(topic, 1, offset, "old")], asynchronous=False)
+        instances.run()
+        for group, (topic, offset) in quiet.items():
+            [found] = group.committed([TopicPartition(topic, 1)], 30)
+            assert (found.offset, found.metadata != "old") == (offset, True)
+
+
+def test_a_partition_without_its_offset_and_a_marker_follows_the_table_of_expired_offsets(instances):
+    instances.run(to={0: 20, 1: 25})
+    instances.expire_offsets(but={0: 20})
+    place = f"in {instances.settings.topics.events}:1"
+    with pytest.raises(TocsinError, match=f"{place}, although .* {UNKNOWN}"):
+        instances.run(checkpoint=[(0, 0), (20, 25)])
+    for checkpoint in ([], [(0,), (20,)]):
+        with pytest.raises(TocsinError, match=f"{place}, although .* once without --available-now"):
+            instances.run(checkpoint=checkpoint, standby=False, is_scheduled=True)
+    assert instances.run(checkpoint=[(0, 0), (20, 25)], standby=False, is_scheduled=True) == {0: 20, 1: 25}
+    instances.expire_offsets(but={0: 20})
+    assert instances.run(standby=False, start="latest") == {0: 20, 1: 30}
+    assert any(line.startswith("warning: ") and f"its position {place} is lost" in line for line in instances.log)
+
+
+def test_a_partition_that_was_added_after_a_crash_is_not_mistaken_for_an_expired_one(instances):
+    instances.run(to={0: 20, 1: 25})
+    admin, topic = clients.admin(instances.settings), instances.settings.topics.events
+    admin.create_partitions([NewPartitions(topic, 3)])[topic].result(30)
+    wait_for(lambda: len(admin.list_topics(topic, 30).topics[topic].partitions) == 3, 30)
+    assert instances.run(standby=False, is_scheduled=True) == {0: 20, 1: 25, 2: 0}
+    instances.expire_offsets(but={0: 20, 1: 25})
+    with pytest.raises(TocsinError, match=f"in {topic}:2, although"):
         instances.run(standby=False, is_scheduled=True)
