@@ -1,17 +1,24 @@
-"""One job through a kill in each commit mode, and through everything that `tocsin.stream.spark.shims` adapts.
+"""Jobs through a kill in each commit mode, and through everything that `tocsin.stream.spark.shims` adapts.
 
 `tests.spark_versions.run` runs this file; ``make test`` does not collect it.
 """
 
 import signal
+from contextlib import closing
 from pathlib import Path
 
+from confluent_kafka.admin import NewPartitions
+
 from tests.e2e.exchange import Exchange
-from tests.e2e.harness import PATIENCE, JobUnderTest, Topics, started
+from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, started
 from tests.support.stream.brokers import Broker
+from tests.support.waiting import wait_for
 from tocsin.stream.base.jvm import broker as embedded
 from tocsin.stream.base.jvm import jars
+from tocsin.stream.commit.checkpoint import is_unfinished
 from tocsin.stream.commit.progress import MAX_DRIVER_RECORDS
+from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.topics import ensure_topics
 
 NANOSECONDS = 1_767_225_600 * 10**9
 KILLS = {"driver": "events.offsets-sent", "tasks": "events.committed", "auto": "events.produced"}
@@ -29,6 +36,31 @@ def test_on_an_older_broker(tmp_path, monkeypatch):
     monkeypatch.setattr(embedded, "broker_jars", lambda: jars._fetch(jars._locked(OLD_BROKER_LOCK), None))
     with Broker() as broker:
         kill_in_each_mode(broker.bootstrap_servers, tmp_path)
+
+
+def test_scheduled_runs_after_unfinished_micro_batches_and_a_new_partition(broker, tmp_path):
+    """Spark's replay fails before 4.1.4 (SPARK-57438), and with a new partition before 4.0.5 (SPARK-53560)."""
+    job = JobUnderTest(broker.bootstrap_servers, Topics(), tmp_path)
+    job.process.command.append("--available-now")
+    ensure_topics(job.settings)
+    admin, topic = clients.admin(job.settings), job.topics.events
+    with closing(Client(broker.bootstrap_servers, job)) as client:
+        exchange = Exchange(job, client)
+        try:
+            exchange.publish()
+            exchange.crash_at("subscriptions.published")
+            assert is_unfinished(job.checkpoints[1])
+            exchange.crash_at("events.offsets-sent")
+            assert is_unfinished(job.checkpoints[0])
+            admin.create_partitions([NewPartitions(topic, 3)])[topic].result(30)
+            wait_for(lambda: len(client.producer.list_topics(topic, 30).topics[topic].partitions) == 3, PATIENCE)
+            exchange.publish()
+            assert {partition for (partition, _), _ in exchange.published} == {0, 1, 2}
+            job.start(wait=False)
+            assert job.process.wait(PATIENCE) == 0, job.process.tail()
+            exchange.check()
+        finally:
+            job.clean_up()
 
 
 def kill_in_each_mode(servers, folder):
