@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import warnings
 
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.base.config.settings import Settings
@@ -23,6 +24,8 @@ def run(settings: Settings, available_now: bool = False) -> int:
         The job cannot start, or a query failed.
     """
     os.umask(0o077)  # Spark's log and scratch files contain user data too, and its processes inherit the mask
+    # The job's data passes only through Arrow, and the warning would break a log of JSON lines.
+    warnings.filterwarnings("ignore", "PySpark does not yet fully support pandas", FutureWarning)
     check_start(settings, available_now)
     Job(settings, available_now).run()
     return 0
