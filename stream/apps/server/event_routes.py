@@ -10,9 +10,10 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.stream.apps.client.results import Receipt
 from tocsin.stream.apps.client.writing.events import parse_headers
 from tocsin.stream.apps.server.backend import BackendParameter
+from tocsin.stream.apps.server.request_rules import Route
 from tocsin.stream.apps.server.wire import SCHEMAS, Body, RequestError, json_response
 
-router = APIRouter(tags=["events"])
+router = APIRouter(tags=["events"], route_class=Route)
 
 
 @router.post("/events", **SCHEMAS.route(Receipt, dict[str, Any]))

@@ -13,6 +13,7 @@ from tocsin.stream.apps.client.reading.dead_letters import Selection
 from tocsin.stream.apps.client.reading.reader import read_topic
 from tocsin.stream.apps.client.results import DeadLetter
 from tocsin.stream.apps.server.backend import BackendParameter
+from tocsin.stream.apps.server.request_rules import Route
 from tocsin.stream.apps.server.subscription_routes import parse_labels
 from tocsin.stream.apps.server.wire import SCHEMAS, json_response
 from tocsin.stream.base.config.secrets import redact
@@ -22,7 +23,7 @@ SHOWN_BYTES = 2000
 OFFSETS_PER_LETTER = 4
 """How far back to read for each wanted dead letter. Transaction markers and aborted records take offsets too."""
 
-router = APIRouter(tags=["job"])
+router = APIRouter(tags=["job"], route_class=Route)
 
 
 class JobStatus(Status):

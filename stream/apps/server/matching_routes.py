@@ -29,7 +29,7 @@ from tocsin.stream.apps.preview.preview_report import PreviewReport, flat_attrib
 from tocsin.stream.apps.preview.recent_events import read_event_at
 from tocsin.stream.apps.server.backend import Backend, BackendParameter
 from tocsin.stream.apps.server.envelopes import read_envelope
-from tocsin.stream.apps.server.request_rules import OptionalTimeout
+from tocsin.stream.apps.server.request_rules import OptionalTimeout, Route
 from tocsin.stream.apps.server.subscription_routes import SubscriptionRecord, require_subscription
 from tocsin.stream.apps.server.wire import SCHEMAS, Body, RequestError, decode_body, json_response
 from tocsin.stream.base.common import deadline
@@ -37,7 +37,7 @@ from tocsin.stream.kafka.formats.match_task import JobRanking
 
 PREVIEW_SECONDS = 2.0
 
-router = APIRouter(tags=["matching"])
+router = APIRouter(tags=["matching"], route_class=Route)
 
 Time = Annotated[datetime | None, Query(description="The event time, with a time zone. Default: now.")]
 Seed = Annotated[str | None, Query(description="Orders equal scores by a hash of this text and the id.")]

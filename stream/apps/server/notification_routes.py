@@ -15,6 +15,7 @@ from tocsin.stream.apps.client.reading.reader import read_topic
 from tocsin.stream.apps.client.reading.streams import decode_matches, read_as_json
 from tocsin.stream.apps.server.backend import BackendParameter
 from tocsin.stream.apps.server.notification_stream import EVENT_STREAM, EventStream, Listener
+from tocsin.stream.apps.server.request_rules import Route
 from tocsin.stream.apps.server.subscription_routes import parse_labels
 from tocsin.stream.apps.server.wire import SCHEMAS, Error, json_response
 from tocsin.stream.base.common import deadline
@@ -25,7 +26,7 @@ OFFSETS_PER_NOTIFICATION = 4
 FILTERED_OFFSETS = 2000
 """How far back to read each partition if there is a filter."""
 
-router = APIRouter(tags=["notifications"])
+router = APIRouter(tags=["notifications"], route_class=Route)
 
 
 class RecentNotifications(msgspec.Struct):

@@ -5,15 +5,18 @@ A route needs no code for them. It runs on a thread of its own, and its calls to
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager
+from functools import partial, wraps
 from http import HTTPStatus
-from typing import Annotated, get_origin
+from inspect import iscoroutinefunction
+from typing import Annotated, Any, get_origin
 from urllib.parse import unquote_to_bytes
 
-from anyio.to_thread import current_default_thread_limiter
+from anyio.to_thread import current_default_thread_limiter, run_sync
 from fastapi import Depends, Query, Request
 from fastapi.dependencies.models import Dependant
+from fastapi.routing import APIRoute
 
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.server.wire import RequestError
@@ -75,6 +78,17 @@ async def _apply(request: Request, timeout: OptionalTimeout = None) -> AsyncIter
 
 # The scope ends before the response is sent, so the time limit does not end a stream.
 RULES = Depends(_apply, scope="function")
+
+
+class Route(APIRoute):
+    """A route whose thread is abandoned at the time limit. From AnyIO 4.17 on, FastAPI's own call would wait for it."""
+
+    def __init__(self, path: str, endpoint: Callable[..., Any], **options: Any) -> None:
+        @wraps(endpoint)
+        async def run_in_thread(**arguments: Any) -> Any:
+            return await run_sync(partial(endpoint, **arguments), abandon_on_cancel=True)
+
+        super().__init__(path, endpoint if iscoroutinefunction(endpoint) else run_in_thread, **options)
 
 
 def _check_encoding(request: Request) -> None:

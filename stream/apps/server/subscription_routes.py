@@ -15,7 +15,7 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.client.results import Receipt, UpdateReceipt
 from tocsin.stream.apps.server.backend import Backend, BackendParameter
 from tocsin.stream.apps.server.policy_schema import AlertPolicy
-from tocsin.stream.apps.server.request_rules import TIMEOUT, OptionalTimeout
+from tocsin.stream.apps.server.request_rules import TIMEOUT, OptionalTimeout, Route
 from tocsin.stream.apps.server.wire import SCHEMAS, Body, RequestError, decode_body, json_response
 from tocsin.stream.monitoring.counts.store import alert_counts, match_counts
 
@@ -26,7 +26,7 @@ class _IdConvertor(PathConvertor):
 
 register_url_convertor("id", _IdConvertor())
 
-router = APIRouter(tags=["subscriptions"])
+router = APIRouter(tags=["subscriptions"], route_class=Route)
 
 Wait = Annotated[bool, Query(description="Respond only when the job has applied the change.")]
 Timeout = Annotated[float, TIMEOUT]
