@@ -3,8 +3,10 @@
 import pickle
 import subprocess
 import sys
+from enum import EnumType
 from importlib import import_module
 from pathlib import Path
+from typing import get_origin
 
 import pytest
 
@@ -44,11 +46,13 @@ def test_functions_classes_and_constants_keep_their_import_paths_and_arguments()
     for line in released("python "):
         _, module, name, *parameters = line.split()
         try:
-            now = surface.parameters(surface.resolve(module, name))
+            value = surface.resolve(module, name)
         except (ImportError, AttributeError) as error:
             broken.append(f"{module}.{name}: {error}")
         else:
-            if not accepts_old_calls(parameters, now):
+            now = surface.parameters(value)
+            # The signature of an enumeration or a type alias is Python's, and differs between its versions.
+            if not (isinstance(value, EnumType) or get_origin(value) or accepts_old_calls(parameters, now)):
                 broken.append(f"{module}.{name}: {parameters} became {now}")
     assert broken == []
 

@@ -145,6 +145,8 @@ def _track(items: Iterable[Item], title: str, total: int) -> Iterator[Item]:
     """Yield the items, with a progress bar if stderr is a terminal that stdout does not write to."""
     from rich.progress import Progress
 
-    is_hidden = not sys.stderr.isatty() or sys.stdout.isatty()
-    with Progress(console=console(stderr=True), transient=True, redirect_stdout=False, disable=is_hidden) as bar:
+    if not sys.stderr.isatty() or sys.stdout.isatty():  # older versions of rich end a disabled bar with an empty line
+        yield from items
+        return
+    with Progress(console=console(stderr=True), transient=True, redirect_stdout=False) as bar:
         yield from bar.track(items, total, description=title)

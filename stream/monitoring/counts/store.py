@@ -166,7 +166,7 @@ class CountStore:
     def _transaction(self) -> Iterator[sqlite3.Connection]:
         """Open the database for one transaction, so that the file can be deleted at any time to reset the counts."""
         create_private(self._file)
-        with _explained(self._file), closing(sqlite3.connect(self._file, BUSY_SECONDS)) as db, db:
+        with _explained(self._file), closing(sqlite3.connect(self._file, timeout=BUSY_SECONDS)) as db, db:
             _check_format(db, self._file)
             db.executescript(SCHEMA)
             yield db
@@ -191,7 +191,7 @@ def _reading(settings: Settings) -> Iterator[sqlite3.Connection | None]:
             yield None
             return
         # Not read-only, because the first reader after a crash rolls the journal back.
-        with closing(sqlite3.connect(f"{file.as_uri()}?mode=rw", BUSY_SECONDS, uri=True)) as db:
+        with closing(sqlite3.connect(f"{file.as_uri()}?mode=rw", timeout=BUSY_SECONDS, uri=True)) as db:
             _check_format(db, file)
             yield db
 

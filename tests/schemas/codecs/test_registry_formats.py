@@ -68,7 +68,7 @@ def registry():
 
 def serialized(registry, message, in_header=False):
     """Return the value and the schema id header that a registry serializer writes for a Protobuf or Avro record."""
-    options = {"subject.name.strategy.type": "RECORD"}
+    options = {"subject.name.strategy": lambda _, name: name}
     if in_header:
         options["schema.id.serializer"] = header_schema_id_serializer
     if isinstance(message, dict):

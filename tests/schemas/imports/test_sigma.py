@@ -134,7 +134,7 @@ def test_a_converted_correlation_notifies_when_a_key_reaches_its_count():
         (text_of(FAILED, FAILED), "its id is also that of"),
         ("title: a\ntitle: b", "Duplicate key"),
         ("- a", "YAML map"),
-        pytest.param("[" * 100_000, "nested deeper", id="deep"),
+        pytest.param("[" * 100_000, "nested deeper|nesting depth", id="deep"),  # PyYAML 6.0.5 has its own limit
     ],
 )
 def test_what_cannot_be_converted_is_rejected_with_its_reason(text, reason):

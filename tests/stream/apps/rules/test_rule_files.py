@@ -93,7 +93,7 @@ BOMB = "a0: &a0 [xxxxxxxx]\n" + "".join(f"a{n}: &a{n} [{f'*a{n - 1},' * 9}]\n" f
         (read_yaml, "a: 1e999", 1, "too large"),
         (read_yaml, "<<: 1", 1, "takes mappings"),
         (read_yaml, BOMB, 9, "aliases stand for"),
-        (read_yaml, "[" * 100_000, 1, "nested deeper"),
+        (read_yaml, "[" * 100_000, 1, "nested deeper|nesting depth"),  # PyYAML 6.0.5 has its own limit
         (read_json, "[" * 100_000, 1, "nested deeper"),
         (read_json, '{"a": 1,\n"a": 2}', 2, "given twice"),
         (read_json, '{"a": 1,\n}', 2, "not valid JSON"),
