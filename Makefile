@@ -19,6 +19,7 @@
 ##
 ## Tests with other software
 ##   make spark-versions run the DataFrame tests and a job with kills on each supported Spark, and on an older broker
+##   make version-ranges run the core tests with the lowest and with the newest versions of the dependencies
 ##   make container-test build the image, and run the Compose file and the pod's containers on Docker or Podman
 ##   make cluster-test   inject incidents into a cluster of several hosts (needs Linux namespaces and SeaweedFS)
 ##   make examples       run the Java, Go and JavaScript examples against a job (needs a JDK, Maven, Go and npm)
@@ -62,7 +63,7 @@ WORKERS ?= 3
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n $(WORKERS) --no-loadscope-reorder -rfEs
 
-.PHONY: help cluster-test demo console setup wheel test test-long test-all test-fast upgrade-test container-test spark-versions examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
+.PHONY: help cluster-test demo console setup wheel test test-long test-all test-fast upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
 
 help:
 	@sed -En 's/^## ?//p' Makefile
@@ -101,6 +102,9 @@ container-test: $(VENV)/.has-dev
 
 spark-versions: setup
 	$(BIN)/python -m tests.spark_versions.run $(ARGS)
+
+version-ranges: java $(VENV)/.has-dev
+	$(BIN)/python -m tests.version_ranges.run $(ARGS)
 
 examples: setup
 	$(BIN)/pytest tests/languages/example_programs.py $(ARGS)

@@ -1,0 +1,103 @@
+"""Runs the core tests at both ends of the dependencies' ranges, and lets each end open an index of the other.
+
+Command: ``python -m tests.version_ranges.run [lowest | newest | exchange ...] [-- PYTEST OPTIONS]``;
+``make version-ranges``.
+
+Each end keeps its packages, its kernels and its index in ``build/ranges``. Its Python is taken from ``PATH``, or else
+installed from conda-forge with micromamba.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+from benchmarks.support.command import parser
+from benchmarks.support.command import run as run_command
+from benchmarks.support.releases import ROOT
+from tests.support.environments import Environment, report
+from tocsin.schemas.errors import TocsinError
+
+LOWEST, NEWEST, EXCHANGE = "lowest", "newest", "exchange"
+PYTHONS = {LOWEST: "3.11", NEWEST: "3.14"}
+"""PyStemmer has no wheel for a later Python."""
+
+FOLDER = ROOT / "build" / "ranges"
+
+EXTRAS = ("demo", "feeds", "protobuf", "serve", "sigma-windows", "stem")
+TOOLS = ("hypothesis", "psutil", "pytest", "pytest-xdist", "setuptools", "trustme")
+
+RAISED_FLOORS = {"pyyaml>=6.0.2": "pyyaml>=6.0.3"}
+"""pySigma requires more than Tocsin does."""
+
+
+def floors() -> list[str]:
+    """Return a pin for each lower bound. A resolver would rather raise a floor than lower an indirect dependency."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    ranges = project["dependencies"] + [one for extra in EXTRAS for one in project["optional-dependencies"][extra]]
+    bounded = (RAISED_FLOORS.get(one, one) for one in ranges if ">=" in one)
+    return [one.partition(",<")[0].replace(">=", "==") for one in bounded]
+
+
+def find_python(version: str) -> str | Path:
+    """Run the candidate, because a name on ``PATH`` may be a shim with no interpreter behind it."""
+    found, own = shutil.which(f"python{version}"), FOLDER / f"python{version}"
+    if found is not None and subprocess.run([found, "-V"], capture_output=True, check=False).returncode == 0:
+        return found
+    if not own.exists():
+        if shutil.which("micromamba") is None:
+            raise TocsinError(f"python{version} is not on PATH; install it, or install micromamba")
+        channel = ("--override-channels", "--channel", "conda-forge")
+        subprocess.run(["micromamba", "create", "-yq", "--prefix", own, *channel, f"python={version}"], check=True)
+    return own / "bin" / "python"
+
+
+def environment_of(end: str) -> Environment:
+    """The kernels have a folder of their own, because those of another Numba would replace the checkout's."""
+    return Environment(FOLDER / end / "venv", NUMBA_CACHE_DIR=str(FOLDER / end / "kernels"), TOCSIN_COMPILE="inline")
+
+
+def passes_core_tests(end: str, options: list[str]) -> bool:
+    """Install one end, compile its kernels, write its index, and run the tests."""
+    environment, index = environment_of(end), FOLDER / end / "index"
+    if not environment.python.exists():
+        environment.create(find_python(PYTHONS[end]))
+    pins = floors() if end == LOWEST else []
+    environment.install("--upgrade", "--editable", f".[{','.join(EXTRAS)}]", *TOOLS, *pins)
+    shutil.rmtree(index, ignore_errors=True)
+    return (
+        environment.succeeds("-m", "tocsin.stream.apps.cli.main", "compile")
+        and environment.succeeds("-m", "tests.version_ranges.exchange", index)
+        and environment.succeeds("-m", "pytest", "--tier", "core", "--examples", "20", *options)
+    )
+
+
+def opens_index(reader: str, writer: str) -> bool:
+    if not all((FOLDER / end / "index").exists() for end in PYTHONS):
+        raise TocsinError(f"each end must have written its index; run {LOWEST} and {NEWEST} first")
+    tests, index = "tests/version_ranges/exchange.py", str(FOLDER / writer / "index")
+    return environment_of(reader).succeeds("-m", "pytest", tests, TOCSIN_TEST_INDEX=index)
+
+
+def main() -> int:
+    """Run, print a line for each result, and return the exit code."""
+    cli, steps = parser("tests.version_ranges.run", __doc__), (LOWEST, NEWEST, EXCHANGE)
+    cli.add_argument("steps", nargs="*", metavar="STEP", help=f"default: {', '.join(steps)}; pytest options after --")
+    split = sys.argv.index("--") if "--" in sys.argv else len(sys.argv)
+    chosen, options = cli.parse_args(sys.argv[1:split]).steps or steps, sys.argv[split + 1 :]
+    if unknown := set(chosen) - set(steps):
+        cli.error(f"unknown step {min(unknown)!r}; choose from {', '.join(steps)}")
+    results = {}
+    for end in filter(chosen.__contains__, PYTHONS):
+        results[f"the core tests with the {end} versions, on Python {PYTHONS[end]}"] = passes_core_tests(end, options)
+    if EXCHANGE in chosen:
+        for reader, writer in ((LOWEST, NEWEST), (NEWEST, LOWEST)):
+            results[f"the {reader} versions open an index of the {writer}"] = opens_index(reader, writer)
+    return report(results)
+
+
+if __name__ == "__main__":
+    run_command(main, "version-ranges")
