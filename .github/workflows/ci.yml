@@ -1,4 +1,4 @@
-# Runs .ci/run and builds the wheel on every change, and runs all tests once a week.
+# Runs .ci/run and builds the wheel on every change, and once a week runs all tests and the version ranges.
 # This workflow passes actionlint, but has not run on GitHub.
 name: CI
 
@@ -22,18 +22,18 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # some tests check out earlier releases
           persist-credentials: false
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
-      - uses: actions/setup-java@v4
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: "17"
-      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs SeaweedFS with it
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs SeaweedFS with it
       - name: Run the checks and the tests
         run: bash .ci/run
         env:
@@ -47,19 +47,40 @@ jobs:
         if: github.event_name == 'schedule'
         run: PATH="$PATH:$PWD/build/seaweedfs/bin" make test-all
 
+  version-ranges:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v7
+        with:
+          python-version: |
+            3.14
+            3.11
+      - uses: actions/setup-java@v6
+        with:
+          distribution: temurin
+          java-version: "17"
+      - name: Run the core tests with the lowest and the newest versions
+        run: make version-ranges PYTHON=python3.11
+
   wheel:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
       - name: Build the wheel with compiled kernels
         run: make wheel PYTHON=python3.11
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: wheel
           path: dist/*.whl
