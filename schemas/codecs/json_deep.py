@@ -75,6 +75,7 @@ def _take_scalar(reader: _Reader, text: bytes, place: int) -> None:
     except msgspec.ValidationError:
         raise
     except msgspec.DecodeError:
+        text.decode()  # raises for invalid UTF-8, which msgspec reports as a DecodeError from 0.23 on
         raise JsonSyntaxError("a well-formed string, number or literal", place) from None
 
 

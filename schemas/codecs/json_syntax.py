@@ -30,6 +30,9 @@ _TRAILING = "trailing characters"
 _REPORTED_ONE_BYTE_LATE = (_TRAILING, "invalid escape character in string")
 """Errors for which msgspec reports the offset after the offending character."""
 
+_INVALID_UTF8 = "Invalid UTF-8"
+"""From 0.23 on, msgspec raises its own error with this text instead of a UnicodeDecodeError."""
+
 _INVALID = "invalid character"
 _REWORDED = {
     _TRAILING: "unexpected text after the value; a record must be a single JSON object",
@@ -77,9 +80,8 @@ def json_error(error: Failure, value: bytes, kind: Kind) -> ValidationError:
     Codes: ``<kind>.empty``, ``<kind>.utf8``, ``<kind>.json``, ``value.number_range``, and ``event.too_deep`` or
     ``expression.too_deep``.
     """
-    if isinstance(error, UnicodeDecodeError):
-        place = _first_bad_byte(value)
-        return ValidationError(f"{kind}.utf8", f"the {kind} is not UTF-8: {error.reason}; encode it as UTF-8", place)
+    if isinstance(error, UnicodeDecodeError) or str(error).startswith(_INVALID_UTF8):
+        return _utf8_error(value, kind)
     if isinstance(error, RecursionError | TooDeepError):
         code = "event.too_deep" if kind == "event" else "expression.too_deep"
         return ValidationError(code, f"the {kind} is nested too deeply; flatten it")
@@ -103,7 +105,7 @@ def json_error(error: Failure, value: bytes, kind: Kind) -> ValidationError:
     byte = int(found[1]) - (reason in _REPORTED_ONE_BYTE_LATE)
     place = f"byte {byte}"
     if _first_bad_byte(value) == place:
-        return ValidationError(f"{kind}.utf8", f"the {kind} is not UTF-8; encode it as UTF-8", place)
+        return _utf8_error(value, kind)
     if value.startswith(BOM_UTF8):
         reason = "it starts with a byte order mark; remove it"
     elif reason == _INVALID and value[byte : byte + 1] in (b"\n", b"\r", b"\t"):
@@ -111,6 +113,10 @@ def json_error(error: Failure, value: bytes, kind: Kind) -> ValidationError:
     elif reason == _INVALID and not value[:byte].strip():
         reason = "a record must be a single JSON object" + EXAMPLE_RECORD[kind]
     return ValidationError(f"{kind}.json", f"the {kind} is not valid JSON: {_REWORDED.get(reason, reason)}", place)
+
+
+def _utf8_error(value: bytes, kind: Kind) -> ValidationError:
+    return ValidationError(f"{kind}.utf8", f"the {kind} is not UTF-8; encode it as UTF-8", _first_bad_byte(value))
 
 
 def _first_overflowing_number(value: bytes) -> str:

@@ -22,6 +22,7 @@ from tocsin.schemas.codecs.scalars import (
     timestamp_value,
 )
 
+_HAS_IS_REPEATED = hasattr(FieldDescriptor, "is_repeated")
 _NANOS = 10**9
 _WRAPPERS = ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
 _HOLDERS = frozenset(
@@ -58,13 +59,18 @@ def _fields(message: Any, forms: _Forms) -> dict[str, Any]:
 
 
 def _field_value(field: Any, value: Any, forms: _Forms) -> Any:
-    if not field.is_repeated:
+    if not _is_repeated(field):
         return _single_value(field, value, forms)
     if field.message_type is not None and field.message_type.GetOptions().map_entry:
         of_values = field.message_type.fields_by_name["value"]
         # Sorted, because the order of a map differs between processes, and a replay must give the same bytes.
         return {_map_key(key): _single_value(of_values, value[key], forms) for key in sorted(value)}
     return [_single_value(field, element, forms) for element in value]
+
+
+def _is_repeated(field: Any) -> bool:
+    """Protobuf 5 has only ``label``, and protobuf 7 only ``is_repeated``."""
+    return bool(field.is_repeated if _HAS_IS_REPEATED else field.label == FieldDescriptor.LABEL_REPEATED)
 
 
 def _map_key(key: str | bool | int) -> str:
