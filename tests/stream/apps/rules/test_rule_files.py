@@ -96,7 +96,7 @@ BOMB = "a0: &a0 [xxxxxxxx]\n" + "".join(f"a{n}: &a{n} [{f'*a{n - 1},' * 9}]\n" f
         (read_yaml, "[" * 100_000, 1, "nested deeper|nesting depth"),  # PyYAML 6.0.5 has its own limit
         (read_json, "[" * 100_000, 1, "nested deeper"),
         (read_json, '{"a": 1,\n"a": 2}', 2, "given twice"),
-        (read_json, '{"a": 1,\n}', 2, "not valid JSON"),
+        (read_json, '{\n"a": 1,}', 2, "not valid JSON"),
         (read_json, "[\nNaN]", 2, "not valid in JSON"),
     ],
     ids=lambda value: str(value)[:20],
