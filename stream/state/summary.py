@@ -51,7 +51,7 @@ class Position(msgspec.Struct, frozen=True):
     partial: bool = False
     rebuilding: bool = False
     format: int = FORMAT
-    event_partitions: dict[str, int] = {}
+    event_partitions: dict[str, int] | msgspec.UnsetType = msgspec.UNSET
 
     def is_usable(self, source: str) -> bool:
         """Return whether the entries are the accepted subscriptions of this topic, so that an index can follow them."""

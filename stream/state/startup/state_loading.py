@@ -113,10 +113,11 @@ class StateLoader:
         return state
 
     def read_event_partitions(self, store: StateStore) -> dict[str, int]:
-        """Return the ``event_partitions`` that the last start has recorded."""
+        """Return the ``event_partitions`` that the last start has recorded. Release 0.6.0 recorded none."""
         with store.transaction():
             self.restore(store)
-        return store.status.position.event_partitions
+        found = store.status.position.event_partitions
+        return {} if found is msgspec.UNSET else found
 
     def reconciler(self, store: StateStore, writer: IndexWriter | None) -> Reconciler:
         """Return the owner of the agreement between this copy of the state and the index."""

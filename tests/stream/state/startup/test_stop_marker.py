@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewPartitions
+from msgspec import msgpack
 from msgspec.structs import replace
 
 from tests.stream.state.startup.test_positions import write_checkpoint
@@ -21,6 +22,7 @@ from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.state.startup import preparation
 from tocsin.stream.state.startup.preparation import Preparation
 from tocsin.stream.state.startup.stop_marker import StopMarker
+from tocsin.stream.state.summary import Position
 
 MARKERS = Path(__file__).parents[3] / "data" / "stop-markers"
 
@@ -154,6 +156,11 @@ def test_the_marker_has_its_golden_form_and_that_of_0_6_0_is_read(instances):
     assert producer.flush(30) == 0
     instances.expire_offsets()
     assert instances.run() == {0: 20, 1: 25}
+
+
+def test_the_position_lists_the_event_partitions_in_its_golden_form():
+    position = Position("subscriptions", {0: 1}, event_partitions={"events": 2})
+    assert msgpack.encode(position) == (MARKERS / "position").read_bytes()
 
 
 def test_each_start_commits_every_offset_of_both_groups_again(instances):
