@@ -181,7 +181,9 @@ def typed_record(rng: random.Random) -> bytes:
 
 @cache
 def _schema(name: str) -> Any:
-    return parse_schema(shipped("event.avsc") if name == "generic" else EVERY_TYPE)
+    """Return a schema for writing. A newer fastavro would refuse the invalid UUIDs that readers must meet."""
+    lenient = json.loads(json.dumps(EVERY_TYPE).replace('"uuid"', '"any-text"'))
+    return parse_schema(shipped("event.avsc") if name == "generic" else lenient)
 
 
 def _avro(schema: str, record: dict[str, Any]) -> bytes:
