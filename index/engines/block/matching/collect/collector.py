@@ -18,7 +18,7 @@ from tocsin.index.engines.block.matching.traversal.hits import (
 )
 from tocsin.index.engines.block.matching.traversal.steps import Width, score_buffer
 
-MIN_SHARED_EVENTS, MIN_SHARE = 1.5, 1 / 256
+MIN_SHARED_EVENTS, MIN_SHARE = 1, 1 / 200
 """Sorting the hits pays if the matched subscriptions average this many events, plus this share of the chunk's."""
 
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.contract.matches import Matches
-from tocsin.index.engines.block.format.layout import Int32s, Int64s
+from tocsin.index.engines.block.format.layout import Int64s
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists, is_deleted, list_bounds
 from tocsin.index.engines.block.matching.sorting.match_sort import score_bits
 from tocsin.index.engines.block.matching.traversal.hits import Hits
@@ -19,13 +19,17 @@ from tocsin.index.engines.block.simd import allocation
 from tocsin.index.engines.block.simd.bits import clear_lowest_bit, lowest_bit
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
+_HIT = (1 << 32) - 1
+
 
 @bundle
 class _SortedHits(NamedTuple):
-    """Each hit once for each of its live subscriptions, by descending score and ascending ref."""
+    """Each hit once for each of its live subscriptions, by descending score and ascending ref.
 
-    hit: Int32s
-    ref: Int32s
+    A ``key`` is ``ref << 32 | hit``.
+    """
+
+    key: Int64s
     score: Int64s
 
 
@@ -37,23 +41,23 @@ def collect_hits(hits: Hits, size: int, lists: OrdinalLists, ordinals: int, matc
     ordered = _sort_hits(hits, size, lists, ordinals)
     begin, last_event = np.zeros(events + 1, np.int64), np.zeros(lists.subscriptions, np.int32)
     ordinal, score = allocation.unaligned(matches, np.int32), allocation.unaligned(matches, np.int64)
-    tile, bitmaps = np.empty(64, np.uint64), np.empty((64, -(-len(ordered.hit) // 64)), np.uint64)
+    tile, bitmaps = np.empty(64, np.uint64), np.empty((64, -(-len(ordered.key) // 64)), np.uint64)
     for first in range(0, events, 64):
-        _fill_bitmaps(hits.mask, first // 64, ordered.hit, tile, bitmaps)
+        _fill_bitmaps(hits.mask, first // 64, ordered.key, tile, bitmaps)
         _write_matches(ordered, bitmaps, first, last_event, begin, ordinal, score)
     return Matches(begin, ordinal[: begin[-1]], score[: begin[-1]])
 
 
 def _sort_hits(hits: Hits, size: int, lists: OrdinalLists, ordinals: int) -> _SortedHits:
-    hit, ref = np.empty((2, ordinals), np.int32)
-    count = _expand_lists(hits.ref, size, lists, hit, ref)
-    order = _stable_order(ref[:count].astype(np.int64), (2 * lists.subscriptions).bit_length())
-    score = hits.score[hit[order]]
-    highest, bits, shift = score_bits(score, count)
+    key = np.empty(ordinals, np.int64)
+    key = key[: _expand_lists(hits.ref, size, lists, key)]
+    key.sort()
+    score = hits.score.take(key & _HIT)
+    highest, bits, shift = score_bits(score, len(key))
     if bits:
         by_score = _stable_order((highest - score) >> shift if bits < 64 else ~score, bits)
-        order, score = order[by_score], score[by_score]
-    return _SortedHits(hit[order], ref[order], score)
+        key, score = key[by_score], score[by_score]
+    return _SortedHits(key, score)
 
 
 def _stable_order(numbers: Int64s, bits: int) -> Int64s:
@@ -67,27 +71,27 @@ def _stable_order(numbers: Int64s, bits: int) -> Int64s:
 
 
 @kernel
-def _expand_lists(refs, size, lists, hit, ref):  # type: ignore[no-untyped-def]
-    """Write a hit and a ref (both int32) for each live subscription of ``refs[:size]``; return their number."""
+def _expand_lists(refs, size, lists, key):  # type: ignore[no-untyped-def]
+    """Write a key of `_SortedHits` for each live subscription of ``refs[:size]``; return their number."""
     n = np.int64(0)
     for i in range(size):
         if refs[i] >= 0:
-            hit[n], ref[n], n = i, refs[i], n + 1
+            key[n], n = np.int64(refs[i]) << 32 | i, n + 1
             continue
         first, stop = list_bounds(refs[i], lists.start)
         for member in lists.refs[first:stop]:
             if not is_deleted(member, lists):
-                hit[n], ref[n], n = i, member, n + 1
+                key[n], n = np.int64(member) << 32 | i, n + 1
     return n
 
 
 @kernel
-def _fill_bitmaps(masks, word, hit, tile, bitmaps):  # type: ignore[no-untyped-def]
-    """Give the 64 events of one ``word`` of the masks a row of ``bitmaps`` each, with a bit for each sorted ``hit``."""
+def _fill_bitmaps(masks, word, key, tile, bitmaps):  # type: ignore[no-untyped-def]
+    """Give the 64 events of one ``word`` of the masks a row of ``bitmaps`` each, with a bit for each sorted ``key``."""
     for column in range(bitmaps.shape[1]):
         union = np.uint64(0)
         for i in range(64):
-            tile[i] = masks[hit[64 * column + i], word] if 64 * column + i < len(hit) else np.uint64(0)
+            tile[i] = masks[key[64 * column + i] & _HIT, word] if 64 * column + i < len(key) else np.uint64(0)
             union |= tile[i]
         if union:
             _swap_blocks(tile, 32, np.uint64(0x00000000FFFFFFFF))
@@ -117,16 +121,18 @@ def _write_matches(ordered, bitmaps, first, last_event, begin, ordinal, score): 
     An event keeps its first match of a subscription with several clauses, which has the highest score. ``last_event``
     (int32 [subscriptions]) has the last event that each has matched, plus 1.
     """
-    n, refs, scores = begin[first], ordered.ref, ordered.score
+    n = np.uint64(begin[first])  # Numba tests every signed index for a negative value, which slows this loop
+    keys, scores = ordered.key, ordered.score
     for event in range(first, min(first + 64, len(begin) - 1)):
         for column in range(bitmaps.shape[1]):
             bits = bitmaps[event - first, column]
             while bits != np.uint64(0):
-                place, bits = 64 * column + lowest_bit(bits), clear_lowest_bit(bits)  # type: ignore[no-untyped-call]
-                ref = refs[place]
+                place = np.uint64(64 * column + lowest_bit(bits))  # type: ignore[no-untyped-call]
+                bits = clear_lowest_bit(bits)  # type: ignore[no-untyped-call]
+                ref = keys[place] >> 32
                 if ref & 1:
                     if last_event[ref >> 1] > event:
                         continue
                     last_event[ref >> 1] = event + 1
-                ordinal[n], score[n], n = ref >> 1, scores[place], n + 1
+                ordinal[n], score[n], n = ref >> 1, scores[place], n + np.uint64(1)
         begin[event + 1] = n
