@@ -10,11 +10,11 @@ from contextlib import suppress
 
 INTERVAL_SECONDS = 60.0
 
-_LINE = re.compile(r"([A-Z]+) \[[^\]]*#(?:producer|consumer)-\d+\] (?:\[thrd:[^\]]*\]: )?(.*)", re.DOTALL)
+_LINE = re.compile(r"([A-Z]+) \[[^\]]*#(?:producer|consumer)-\d+\] (?:\[thrd:.*?\]: )?(.*)", re.DOTALL)
 """librdkafka's line: a facility, the client, its thread and the message."""
 
-_VARYING = re.compile(r"^(?:\S+: )+| \((?:after|average rtt) .*|\d+ ?ms\b")
-"""The names of a connection, and its timings."""
+_VARYING = re.compile(r"^\w+Coordinator\S*: |^\w+://|/(?:bootstrap|\d+)(?=: )| \((?:after|average rtt) .*|\d+ ?ms\b")
+"""A connection's role, protocol, broker id and timings. Its address stays, or one broker would hide another's error."""
 
 
 class RepeatedErrors(logging.Filter):
