@@ -13,11 +13,12 @@ from pathlib import Path
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets, SourceTopics
 from tocsin.stream.base.common.wording import LogFunction
-from tocsin.stream.commit.checkpoint import find_truncated_file, read_positions
+from tocsin.stream.commit.checkpoint import CheckpointPosition, find_truncated_file, read_positions
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka.clients import PartitionKey
 from tocsin.stream.kafka.start_offsets import start_offsets
 from tocsin.stream.kafka.topic_identity import TopicIdentity
+from tocsin.stream.state.startup.offset_checks import check_outcome_is_known
 from tocsin.stream.state.startup.stop_marker import StopMarker
 
 _WITHOUT_STANDBY = (
@@ -51,7 +52,8 @@ class ExpiredOffsets:
         Raises
         ------
         TocsinError
-            The job has standbys or is scheduled. It has run before, and nothing tells how far it got.
+            The job has standbys or is scheduled. It has run before, and nothing tells how far it got. Or a partition
+            of an interrupted micro-batch has lost its offset.
         """
         committed = self._topics.split(output.committed)
         incomplete = [one for one in self.marker.topics.all_events if len(committed[one.topic]) < one.partitions]
@@ -80,6 +82,8 @@ class ExpiredOffsets:
             return  # the partitions are new
         if settings.job.standby:
             raise _unknown_position(output.name, lost, _WITHOUT_STANDBY)
+        for topic, position in planned.items():
+            self._check_outcome(output.name, topic, position, {p for own, p in lost if own == topic})
         unknown = [(topic, p) for topic, p in lost if topic not in planned or p not in planned[topic].end]
         if planned and not unknown:
             return  # the checkpoint has their offsets
@@ -92,6 +96,15 @@ class ExpiredOffsets:
         for topic in {topic for topic, _ in unknown if committed[topic]}:
             start = start_offsets(self.marker.ends, topic, settings.events.start)
             output.begin_at(self._topics.join({topic: {p: start[p] for own, p in unknown if own == topic}}))
+
+    def _check_outcome(self, group: str, topic: str, planned: CheckpointPosition, lost: set[int]) -> None:
+        """The later check of the checkpoint would take a partition whose micro-batch begins at 0 for a new one."""
+        if lost:
+            start, end, beginnings = (
+                {partition: offset for partition, offset in offsets.items() if partition in lost}
+                for offsets in (*planned, self.marker.ends.beginnings(topic))
+            )
+            check_outcome_is_known(topic, group, CheckpointPosition(start, end), {}, beginnings)
 
     def _find_lost(self, committed: dict[str, Offsets], known: Mapping[str, int]) -> list[PartitionKey]:
         return [

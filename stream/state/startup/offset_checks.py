@@ -117,7 +117,7 @@ def check_events(
             f"running; {REMOVE} to resume from the offsets committed in Kafka"
         )
     planned = positions.get(topic, CheckpointPosition({}, {}))
-    _check_outcome_is_known(topic, group, planned, committed, beginnings)
+    check_outcome_is_known(topic, group, planned, committed, beginnings)
     for partition, offset in at_least(committed | planned.end, committed).items():
         if ends.get(partition, 0) < offset:
             raise TocsinError(
@@ -144,12 +144,17 @@ def check_events(
     return at_least(position, beginnings)
 
 
-def _check_outcome_is_known(
+def check_outcome_is_known(
     topic: str, group: str, planned: CheckpointPosition, committed: Offsets, beginnings: Offsets
 ) -> None:
     """Check that the group's offsets show whether an interrupted micro-batch was committed.
 
     A partition that was added recently has no committed offset until its first events are delivered.
+
+    Raises
+    ------
+    TocsinError
+        They do not.
     """
     start, end = beginnings | planned.start, planned.end
     unknown = [p for p, offset in end.items() if offset > start.get(p, 0) and p not in committed]

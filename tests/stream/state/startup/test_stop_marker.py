@@ -43,14 +43,23 @@ class Instances:
             producer.produce(self.settings.topics.subscriptions, b"invalid", b"id", partition=partition)
         assert producer.flush(30) == 0
 
-    def run(self, to=None, stops_cleanly=False, checkpoint=(), standby=True, is_scheduled=False, start="earliest"):
+    def run(
+        self,
+        to=None,
+        stops_cleanly=False,
+        checkpoint=(),
+        interrupted=False,
+        standby=True,
+        is_scheduled=False,
+        start="earliest",
+    ):
         """Return the offsets at which an instance starts. It then commits the offsets ``to``, and the subscriptions."""
         folder, self.log = next(self._folders), []
         job, events = replace(self.settings.job, standby=standby), replace(self.settings.events, start=start)
         settings = replace(self.settings, job=job, events=events)
         place = IndexLocation.of(str(folder / "index"), folder)
         place.folder.mkdir(parents=True)
-        write_checkpoint(folder / "events", (settings.topics.events,), checkpoint, interrupted=False)
+        write_checkpoint(folder / "events", (settings.topics.events,), checkpoint, interrupted)
         with clients.BrokerMetadata(settings) as ends:
             preparation = Preparation(settings, place, folder, ends, self.log.append)
             with closing(preparation.prepare(is_scheduled=is_scheduled)) as prepared:
@@ -190,6 +199,18 @@ def test_a_partition_without_its_offset_and_a_marker_follows_the_table_of_expire
     instances.expire_offsets(but={0: 20})
     assert instances.run(standby=False, start="latest") == {0: 20, 1: 30}
     assert any(line.startswith("warning: ") and f"its position {place} is lost" in line for line in instances.log)
+
+
+@pytest.mark.parametrize("is_scheduled", [True, pytest.param(False, marks=pytest.mark.exhaustive)])
+def test_an_expired_offset_stops_the_job_if_the_partitions_first_micro_batch_was_interrupted(instances, is_scheduled):
+    """The checkpoint alone would suggest a new partition, none of whose events has been delivered."""
+    instances.run(to={0: 20, 1: 25})
+    instances.expire_offsets(but={0: 20})
+    job = {"checkpoint": [(0, 0), (5, 0), (20, 25)], "interrupted": True, "standby": False}
+    with pytest.raises(TocsinError, match=r"from offsets \{1: 0\} to \{1: 25\}, was committed"):
+        instances.run(**job, is_scheduled=is_scheduled)
+    job["checkpoint"] = [(0, 0), (5, 25), (20, 25)]
+    assert instances.run(**job, is_scheduled=is_scheduled) == {0: 20, 1: 25}
 
 
 def test_a_partition_that_was_added_after_a_crash_is_not_mistaken_for_an_expired_one(instances):
