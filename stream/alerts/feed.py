@@ -121,7 +121,7 @@ class AlertFeed:
         """Keep idle markers out while a micro-batch runs, and for good if it fails after some tasks have committed.
 
         ``is_full`` tells whether Spark may have cut the micro-batch short. Otherwise it has read every partition to its
-        end, unless an earlier run planned it.
+        end. The first marker of a run does not rely on that.
         """
         with self._lock:
             self._is_open = True

@@ -37,7 +37,7 @@ class PolicyVersions:
 
     def find_entries(self, version: int) -> list[SegmentEntry] | None:
         """Return the segments with policies of a version, or None if it cannot differ from the recorded one."""
-        # A replayed micro-batch keeps its version, so later ones can have policies that an earlier run published.
+        # The indexer knows only this run's policies. The version at the start has those that earlier runs published.
         had_none = self.writer is None and self.version >= self._version_at_start
         if (had_none and not self._indexer.has_added_policies) or version == self.version:
             return None

@@ -1,7 +1,7 @@
 """Reads, creates and removes Structured Streaming checkpoints.
 
-Spark writes the end offsets of micro-batch N to ``offsets/N`` before running it and reuses them on a replay, so they
-identify the micro-batch. ``foreachBatch`` does not receive them, which is why they are read from the file.
+Spark writes the end offsets of micro-batch N to ``offsets/N`` before running it. ``foreachBatch`` does not receive
+them, which is why they are read from the file.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class Metadata(msgspec.Struct):
 
 
 class CheckpointPosition(NamedTuple):
-    """The offsets of one topic between which Spark replays an interrupted micro-batch; equal if there is none."""
+    """The offsets of one topic at which an interrupted micro-batch begins and ends; equal if there is none."""
 
     start: Offsets
     end: Offsets

@@ -6,7 +6,7 @@ For a micro-batch that ends at offsets E:
    and resolves their open transaction. Only then read the group's committed offsets C. A group without offsets first
    commits the offsets at which the query starts.
 2. Compute the micro-batch's rows. Nothing is visible yet.
-3. If C covers E, an earlier run committed this micro-batch: skip it.
+3. If C covers E, the micro-batch has no new records: skip it.
 4. Call ``begin_transaction`` and produce the notifications and dead letters in order.
 5. Call ``send_offsets_to_transaction`` with E, or with C in partitions where that is higher.
 6. Call ``commit_transaction``. Records and offsets become visible together or not at all.
@@ -16,9 +16,9 @@ A large micro-batch repeats steps 4 to 6 for parts that hold whole events, each 
 `tocsin.stream.kafka.formats.transaction_parts`). A replay resumes after the last committed part. A part that the
 brokers do not acknowledge in time is aborted, and repeated with fewer events; see `tocsin.stream.commit.budget`.
 
-After a crash before step 6, step 1 aborts the open transaction and Spark replays the micro-batch. After a crash between
-steps 6 and 7, Spark replays it and step 3 skips it. Either way a ``read_committed`` consumer sees each notification
-exactly once. ``docs/protocol.md`` describes the full protocol.
+After a crash before step 7, the next start discards the checkpoint and plans a new micro-batch from C. If step 6 was
+not reached, step 1 has aborted the open transaction, and its records are replayed. Otherwise C is past them. Either way
+a ``read_committed`` consumer sees each notification exactly once. ``docs/protocol.md`` describes the full protocol.
 
 Step 1 is not repeated after a fencing error, because the job would then fence its successor. It is repeated if an abort
 fails or a transaction times out under a quota, provided that the run token is unchanged; see

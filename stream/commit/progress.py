@@ -14,7 +14,7 @@ MAX_DRIVER_RECORDS = 1_000
 
 
 class Stopping(Exception):
-    """Aborts a micro-batch because the job is stopping. The micro-batch is replayed at the next start."""
+    """Aborts a micro-batch because the job is stopping. The next start reads its uncommitted records again."""
 
 
 class IndexProgress:

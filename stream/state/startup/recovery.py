@@ -1,7 +1,7 @@
 """Startup recovery: moves a damaged index aside to be rebuilt, and discards truncated checkpoints.
 
 The subscriptions topic is the source of truth, so losing the index costs only the time to rebuild it. An interrupted
-micro-batch of events is safe too. If its transaction committed, the group's offsets cover it and it is skipped.
+micro-batch of events is safe too. If its transaction committed, the job resumes after it.
 Otherwise the transaction was aborted and nothing was delivered, so it can be matched against any version that includes
 the subscriptions acknowledged before its events, such as the latest. The replay may then differ from the aborted
 records, which only a ``read_uncommitted`` consumer can observe.
