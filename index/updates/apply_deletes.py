@@ -13,6 +13,7 @@ from tocsin.index.segments.segment import Segment
 from tocsin.index.segments.shards import shard_numbers
 from tocsin.index.segments.storage import files
 from tocsin.index.segments.storage.directory import IndexDirectory
+from tocsin.index.updates.id_search import IdSearch
 
 OpenSegment = Callable[[SegmentEntry], Segment]
 
@@ -53,7 +54,8 @@ def apply_delta(
     new_ids = [new.rows.ids.take(ordinals) for new, ordinals in zip(delta, included, strict=True)]
     for segment, ids in zip(delta, new_ids, strict=True):
         deleted_ids[segment.info.shard].append(ids)
-    entries = [_delete_ids(layout, entry, deleted_ids[entry.segment.shard], open_segment) for entry in older]
+    searches = list(map(IdSearch, deleted_ids))
+    entries = [_delete_ids(layout, entry, searches[entry.segment.shard], open_segment) for entry in older]
     for new, skip, ordinals, superseded in zip(delta, ignored, included, superseded_rows(new_ids), strict=True):
         entries.append(write_deletions(layout, new.info, union_ordinals(skip, ordinals[superseded])))
     return entries
@@ -100,14 +102,12 @@ def superseded_rows(tables: Sequence[ByteRows]) -> list[Ordinals]:
     return [union_ordinals(NO_DELETIONS, np.array(ordinals, np.int64)) for ordinals in dead]
 
 
-def _delete_ids(
-    layout: IndexDirectory, entry: SegmentEntry, deleted_ids: Sequence[ByteRows], open_segment: OpenSegment
-) -> SegmentEntry:
+def _delete_ids(layout: IndexDirectory, entry: SegmentEntry, ids: IdSearch, open_segment: OpenSegment) -> SegmentEntry:
     """Mark the given ids as deleted in an entry. Return the same entry if none of them was live in it."""
-    if entry.alive == 0 or not any(len(rows) for rows in deleted_ids):
+    if entry.alive == 0 or not len(ids):
         return entry
-    ids = open_segment(entry).rows.ids
-    found = np.concatenate([ids.find(rows) for rows in deleted_ids])
+    if not len(found := ids.find_in(open_segment(entry).rows.ids)):
+        return entry
     dead = read_deletions(layout, entry)
-    more = union_ordinals(dead, found[found >= 0])
+    more = union_ordinals(dead, found)
     return entry if more is dead else write_deletions(layout, entry.segment, more)
