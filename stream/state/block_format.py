@@ -9,13 +9,14 @@ from typing import NamedTuple
 
 import msgspec
 import numpy as np
+import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.stream.base.common.arrow_columns import from_arrow, to_list
 from tocsin.stream.kafka.formats.entries import Entry
-from tocsin.stream.state.entry_columns import NUMBERS, SEPARATOR, EntryColumns
+from tocsin.stream.state.entry_columns import NUMBERS, SEPARATOR, EntryColumns, Int64s
 
 BLOCK_ENTRIES, BLOCK_BYTES = 256, 2**15
 """The limits of a block, unless one entry is larger. Reading one record decompresses all records of its block."""
@@ -127,12 +128,20 @@ class Block:
 
     def _numbers(self, slots: list[int]) -> list[list[int]]:
         """Return the `NUMBERS` of each slot, which are the sums of the differences up to it."""
-        planes = np.frombuffer(_decompress(self._columns.numbers), np.uint8).reshape(len(NUMBERS), _INT64.itemsize, -1)
         if len(slots) <= FEW_SLOTS:  # sums wrap around, so each byte can be added up without transposing
+            planes = self._planes()
             sums = (np.add.reduce(planes[:, :, : slot + 1], 2, np.uint32).dot(_BYTE_WEIGHTS) for slot in slots)
             return [own.view(np.int64).tolist() for own in sums]
-        numbers: list[list[int]] = planes.swapaxes(1, 2).copy().view(_INT64)[:, :, 0].cumsum(axis=1).T[slots].tolist()
+        numbers: list[list[int]] = self.columns()[: len(NUMBERS), slots].T.tolist()
         return numbers
+
+    def columns(self) -> Int64s:
+        """Return int64 [5, slots]: the `NUMBERS`, and then the digests."""
+        numbers = self._planes().swapaxes(1, 2).copy().view(_INT64)[:, :, 0].cumsum(axis=1)
+        return np.concatenate([numbers, np.frombuffer(self._columns.digests, _INT64)[None]])
+
+    def _planes(self) -> npt.NDArray[np.uint8]:
+        return np.frombuffer(_decompress(self._columns.numbers), np.uint8).reshape(len(NUMBERS), _INT64.itemsize, -1)
 
 
 def _terminated(texts: pa.Array) -> ByteRows:

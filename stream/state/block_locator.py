@@ -10,6 +10,7 @@ from __future__ import annotations
 import secrets
 import sqlite3
 import zlib
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -98,7 +99,7 @@ class BlockLocator:
 
     def candidates(self, ids: Sequence[bytes]) -> dict[int, list[bytes]]:
         """Return, by block number, the ids that may be in it. The block may have been dropped."""
-        found: dict[int, list[bytes]] = {}
+        found = defaultdict[int, list[bytes]](list)
         if not (self._runs and ids):
             return found
         hashes = _hash(ids)
@@ -109,7 +110,7 @@ class BlockLocator:
             while (is_hit := (run.hashes.take(at, mode="clip") == wanted) & (at < len(run.hashes))).any():
                 rows, wanted, at = rows[is_hit], wanted[is_hit], at[is_hit]
                 for number, row in zip(run.numbers[run.places[at]].tolist(), rows.tolist(), strict=True):
-                    found.setdefault(number, []).append(ids[row])
+                    found[number].append(ids[row])
                 at += 1  # other ids can have the same hash
         return found
 

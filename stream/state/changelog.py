@@ -16,7 +16,7 @@ from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.entries import Entry, decode_entry, encode_entry
 from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row
+from tocsin.stream.kafka.formats.transaction_parts import Row, batch_of
 from tocsin.stream.state.store import POSITION_KEY, Position
 
 TRANSACTION_BYTES = 32 * 2**20
@@ -113,7 +113,7 @@ class Changelog:
 
     def _move_rows_to_batch(self) -> None:
         if self._rows:
-            self._batches.append(pa.record_batch(list(map(list, zip(*self._rows, strict=True))), schema=rows.SCHEMA))
+            self._batches.append(batch_of(self._rows))
             self._rows = []
 
     def _count(self, size: int) -> None:

@@ -8,11 +8,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+import numpy as np
+
 from tocsin.stream.kafka.formats.entries import Entry
 from tocsin.stream.state import block_locator
 from tocsin.stream.state.block_format import Block, DamagedBlock, encode_blocks
 from tocsin.stream.state.block_locator import BlockLocator
-from tocsin.stream.state.entry_columns import EntryColumns
+from tocsin.stream.state.entry_columns import NUMBERS, EntryColumns, Int64s
 
 SCHEMA = f"""
     CREATE TABLE IF NOT EXISTS blocks (number INTEGER PRIMARY KEY AUTOINCREMENT, data BLOB NOT NULL);
@@ -32,6 +34,15 @@ class Slot(NamedTuple):
     block: int
     place: int
     size: int
+
+
+class Writes(NamedTuple):
+    """Entries without their records. ``slots`` has a row for each field of `Slot`; the rest is as in `EntryColumns`."""
+
+    ids: list[bytes]
+    slots: Int64s
+    numbers: Int64s
+    digests: Int64s
 
 
 class EntryBlocks:
@@ -65,12 +76,31 @@ class EntryBlocks:
 
     def find(self, ids: Sequence[bytes], needs_records: bool = True) -> Iterator[tuple[bytes, Entry, Slot]]:
         """Yield the entries of those ids that have one. ``needs_records`` is as in `Block.entries`."""
+        for number, block, found in self._locate(ids):
+            places, size = list(found), len(block)
+            for place, entry in zip(places, block.entries(places, needs_records), strict=True):
+                yield found[place], entry, Slot(number, place, size)
+
+    def find_writes(self, ids: Sequence[bytes]) -> Writes:
+        """Like `find`, but read no record and create no entry."""
+        found_ids, places, blocks, counts = list[bytes](), list[int](), list[tuple[int, int]](), list[int]()
+        columns = [np.zeros((len(NUMBERS) + 1, 0), np.int64)]
+        for number, block, found in self._locate(ids):
+            found_ids += found.values()
+            places += found
+            blocks.append((number, len(block)))
+            counts.append(len(found))
+            columns.append(block.columns().take(list(found), axis=1))
+        numbers, sizes = np.array(blocks, np.int64).reshape(-1, 2).repeat(counts, axis=0).T
+        joined = np.concatenate(columns, axis=1)
+        return Writes(found_ids, np.array([numbers, places, sizes], np.int64), joined[:-1], joined[-1])
+
+    def _locate(self, ids: Sequence[bytes]) -> Iterator[tuple[int, Block, dict[int, bytes]]]:
+        """Yield each block that has some of the ids, after its number and before those ids by place."""
         for number, wanted in sorted(self.locator.candidates(ids).items()):
             for block, removed in self._read([number]):
-                found, size = block.find(set(wanted)), len(block)
-                if places := [place for place in found if not removed >> place & 1]:
-                    for place, entry in zip(places, block.entries(places, needs_records), strict=True):
-                        yield found[place], entry, Slot(number, place, size)
+                if found := {place: id_ for place, id_ in block.find(set(wanted)).items() if not removed >> place & 1}:
+                    yield number, block, found
 
     def digests(self, after: int, last: int) -> Iterator[dict[bytes, int]]:
         """Yield the digests by id of each block with a number above ``after`` and up to ``last``."""
@@ -88,8 +118,8 @@ class EntryBlocks:
             added[self._db.execute("INSERT INTO blocks (data) VALUES (?)", [block.data]).lastrowid or 0] = block.ids
         self.locator.add(added)
 
-    def remove(self, slots: Iterable[Slot]) -> None:
-        """Remove entries."""
+    def remove(self, slots: Iterable[tuple[int, int, int]]) -> None:
+        """Remove entries, each given by the fields of its `Slot`."""
         masks: dict[tuple[int, int], int] = {}
         for number, place, size in slots:
             masks[number, size] = masks.get((number, size), 0) | 1 << place
@@ -106,6 +136,8 @@ class EntryBlocks:
         for start in range(0, len(numbers), BLOCKS_AT_ONCE):
             rest, part = dict[bytes, Entry](), numbers[start : start + BLOCKS_AT_ONCE]
             for block, removed in self._read(part):
+                if removed.bit_count() == len(block):  # as after an import of the same ids
+                    continue
                 places = [place for place in range(len(block.ids)) if not removed >> place & 1]
                 rest.update(zip((block.ids[place] for place in places), block.entries(places), strict=True))
             for table in ("blocks", "removals"):

@@ -69,6 +69,14 @@ def are_ordinary(ids: Sequence[bytes], entries: Sequence[Entry], digests: Sequen
     ]
 
 
+def are_later(new: Int64s, old: Int64s) -> Bools:
+    """Return where `merge` gives the new one of two ordinary entries as it is. Both are given by their `NUMBERS`."""
+    partition, offset, timestamp, _ = new
+    old_partition, old_offset, old_timestamp, _ = old
+    is_later: Bools = (partition == old_partition) & (offset > old_offset) & (timestamp >= old_timestamp)
+    return is_later
+
+
 def decode_ordinary(ids: pa.Array, values: pa.Array) -> tuple[Int64s, EntryColumns]:
     """Return the rows whose value is exactly what `encode_writes` makes of an ordinary entry, and their columns."""
     cursor = _Cursor(values)

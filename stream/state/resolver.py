@@ -14,7 +14,6 @@ from dataclasses import dataclass, field
 from itertools import pairwise, repeat
 
 import msgspec
-import numpy as np
 import pyarrow as pa
 
 from tocsin.schemas.records import DeadLetter
@@ -77,7 +76,7 @@ class Resolver:
         self._advance = advance
         self._result = Resolution()
         self._uncontested: dict[bytes, int] = {}  # id to the partition of the task that indexed it
-        self._new: list[tuple[int, pa.Array]] = []  # further uncontested ids by task, until a known id needs them
+        self._packed: list[tuple[int, pa.Array]] = []  # further uncontested ids by task, until a known id needs them
         self._contested: dict[bytes, _Contest] = defaultdict(_Contest)
 
     def resolve(self, results: Sequence[pa.RecordBatch]) -> Resolution:
@@ -104,16 +103,16 @@ class Resolver:
         self._advance(0)
 
     def _record(self, keys: pa.Array, values: pa.Array) -> None:
-        """Merge a task's encoded entries. Ordinary ones of new ids, as in an initial load, stay in their columns."""
-        task, ids = self._result.parts[-1].partition, to_list(keys)
-        known = self._store.find(ids, needs_records=False)
-        is_new = np.array([id_ not in known for id_ in ids]) if known else np.ones(len(ids), np.bool_)
-        if (is_packed := self._store.pack(keys, values, is_new)).any():
-            self._new.append((task, _select(keys, is_packed)))
-            self._changelog.put_columns(self._new[-1][1], _select(values, is_packed))
-            keys, values = keys.filter(~is_packed), values.filter(~is_packed)
-        while known and self._new:
-            earlier_task, earlier_ids = self._new.pop()
+        """Merge a task's encoded entries. Those of a load, an import or a rebuild mostly stay in their columns."""
+        task, count = self._result.parts[-1].partition, len(keys)
+        is_stored, is_present = self._store.pack(keys, values)
+        if (is_done := is_stored | is_present).any():
+            self._packed.append((task, _select(keys, is_done)))
+            self._changelog.put_columns(_select(keys, is_stored), _select(values, is_stored))
+            keys, values = keys.filter(~is_done), values.filter(~is_done)
+        known = self._store.find(to_list(keys), needs_records=False)
+        while known and self._packed:
+            earlier_task, earlier_ids = self._packed.pop()
             self._uncontested.update(zip(to_list(earlier_ids), repeat(earlier_task)))
         changes = dict(zip(to_list(keys), map(decode_entry, to_list(values)), strict=True))
         if lacking := [id_ for id_, old in known.items() if self._lacks_record(id_, old, changes[id_])]:
@@ -126,7 +125,7 @@ class Resolver:
         replaced = {id_: known[id_] for id_ in changed if id_ in known}
         self._store.replace(replaced, list(changed), list(changed.values()), time.time())
         self._changelog.put(changed.items())
-        self._advance(len(ids))
+        self._advance(count)
 
     def _lacks_record(self, id_: bytes, old: Stored, change: Entry) -> bool:
         """Return whether `_merge` needs a record that was not read. A later write in the same partition does not."""

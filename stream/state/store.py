@@ -19,15 +19,17 @@ from typing import NamedTuple
 import msgspec
 import numpy as np
 import pyarrow as pa
+import pyarrow.compute as pc
 from confluent_kafka import Message
 
 from tocsin.index.segments.storage.permissions import create_private
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.common.arrow_columns import to_list
 from tocsin.stream.kafka.formats.entries import Entry, decode_entry
 from tocsin.stream.state import entry_blocks, entry_rows, status_row
 from tocsin.stream.state.block_format import UNREAD, DamagedBlock
 from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
-from tocsin.stream.state.entry_columns import Bools, EntryColumns, are_ordinary, decode_ordinary
+from tocsin.stream.state.entry_columns import Bools, EntryColumns, Int64s, are_later, are_ordinary, decode_ordinary
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE, Digests, EntryRows
 from tocsin.stream.state.id_order import sort_by_id
 from tocsin.stream.state.status_row import LAYOUT, read_status, write_status
@@ -214,15 +216,30 @@ class StateStore:
         self._remove(old)
         self._add(ids, entries, list(map(digest_of, entries)), now)
 
-    def pack(self, ids: pa.Array, values: pa.Array, is_new: Bools) -> Bools:
-        """Store the ordinary ones among the encoded entries of new, distinct ids, if they are many. Return which."""
-        is_packed, new = np.zeros(len(ids), np.bool_), np.flatnonzero(is_new)
-        if len(new) >= PACKED_AT_ONCE:
-            rows, columns = decode_ordinary(*((ids, values) if is_new.all() else (ids.take(new), values.take(new))))
-            if len(rows) >= PACKED_AT_ONCE:
-                self._add_blocks(columns)
-                is_packed[new[rows]] = True
-        return is_packed
+    def pack(self, ids: pa.Array, values: pa.Array) -> tuple[Bools, Bools]:
+        """Store the encoded entries of distinct ids that need no merge, if they are many.
+
+        These are the ordinary entries of new ids, and those that follow a block's entry in the same partition.
+        Return which entries were stored, and which were in a block already.
+        """
+        is_stored, is_present = np.zeros((2, len(ids)), np.bool_)
+        if len(ids) < PACKED_AT_ONCE:
+            return is_stored, is_present
+        rows, new = decode_ordinary(ids, values)
+        keys = to_list(new.ids)
+        with self._explained(msgspec.DecodeError):
+            in_rows, old = [id_ for id_, _, _ in self._rows.find(keys)], self._blocks.find_writes(keys)
+        known = _find_rows(old.ids, new.ids)
+        is_later = are_later(new.numbers[:, known], old.numbers)
+        is_equal = (new.numbers[:, known] == old.numbers).all(axis=0) & (new.digests[known] == old.digests)
+        is_present[rows[known[is_equal]]] = True
+        chosen = np.delete(np.arange(len(rows)), np.append(_find_rows(in_rows, new.ids), known[~is_later]))
+        if len(chosen) >= PACKED_AT_ONCE:
+            self.status.fingerprint = self.fingerprint.plus(old.digests[is_later].tolist(), -1)
+            self._blocks.remove(zip(*old.slots[:, is_later].tolist(), strict=True))
+            self._add_blocks(new if len(chosen) == len(rows) else new.take(chosen))
+            is_stored[rows[chosen]] = True
+        return is_stored, is_present
 
     def set_digests(self, digests: Mapping[bytes, int | None]) -> None:
         """Correct the digests of ids that have entries. This changes only the local copy."""
@@ -321,10 +338,10 @@ class StateStore:
         """Apply consecutive records of the state topic."""
         position, values, deleted = split_records(records)
         self.status.position = position or self.status.position
-        self.delete([*deleted, *values])
+        self.delete(deleted)
         ids, encoded = pa.array(list(values), pa.large_binary()), pa.array(list(values.values()), pa.large_binary())
-        others = list(compress(values, (~self.pack(ids, encoded, np.ones(len(ids), np.bool_))).tolist()))
-        self.replace({}, others, [decode_entry(values[id_]) for id_ in others], records[-1].timestamp()[1] / 1000)
+        others = compress(values.items(), (~np.logical_or(*self.pack(ids, encoded))).tolist())
+        self.put(((id_, decode_entry(value)) for id_, value in others), records[-1].timestamp()[1] / 1000)
 
     def clear(self) -> None:
         """Delete all entries."""
@@ -369,6 +386,14 @@ class StateStore:
 
 class _Damaged(TocsinError):
     """The database is damaged, and its file was deleted."""
+
+
+def _find_rows(ids: Sequence[bytes], column: pa.Array) -> Int64s:
+    """Return the row of each id in a column that has them all."""
+    if not ids:
+        return np.zeros(0, np.int64)
+    rows: Int64s = pc.index_in(pa.array(ids, column.type), column).to_numpy().astype(np.int64)
+    return rows
 
 
 def _check_columns(db: sqlite3.Connection) -> None:

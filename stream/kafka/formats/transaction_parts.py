@@ -46,6 +46,11 @@ def rows_of(batch: pa.RecordBatch) -> Iterator[Row]:
     return zip(kinds, keys, values, strict=True)
 
 
+def batch_of(part: Sequence[Row]) -> pa.RecordBatch:
+    """Return one or more rows as a batch."""
+    return pa.record_batch(list(map(list, zip(*part, strict=True))), schema=rows.SCHEMA)
+
+
 def separate_dead_letters(batches: Sequence[pa.RecordBatch], committed: Offsets) -> list[pa.RecordBatch]:
     """Return the uncommitted dead letters of one source topic in offset order, each followed by a commit boundary."""
     values = [value for run in _runs(batches) if run.kind == Kind.DEAD_LETTER for _, _, value in rows_of(run.rows)]
