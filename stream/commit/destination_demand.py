@@ -13,9 +13,8 @@ import pyarrow as pa
 from tocsin.stream.base.common.arrow_columns import from_arrow
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand
-from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row
+from tocsin.stream.kafka.formats.transaction_parts import Row, batch_of
 
 Value = TypeVar("Value")
 
@@ -67,8 +66,7 @@ class DemandReader:
     def of_rows(self, part: Sequence[Row]) -> Demand:
         """Return the demand of some rows."""
         routed = [row for row in part if row[0] in self._kinds] if self._kinds else []
-        columns = [list(column) for column in zip(*routed, strict=True)]
-        return self.of_batches([pa.record_batch(columns, schema=rows.SCHEMA)] if routed else [])
+        return self.of_batches([batch_of(routed)] if routed else [])
 
     def _read(self, batch: pa.RecordBatch, kind: int) -> Demand:
         chosen = batch.column(0).to_numpy() == kind

@@ -45,7 +45,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand, Unavailable
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import RECORD_KINDS, Row, rows_of
+from tocsin.stream.kafka.formats.transaction_parts import RECORD_KINDS, Row, batch_of, rows_of
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.kafka.producer import Producer
 
@@ -242,7 +242,7 @@ class PartitionOutput:
             _groups.clear()  # a consumer that has lost its broker repeatedly can stall permanently
             return [self._postpone(f"{error.str()} ({error.name()})")]
         kept = [row for row in self._summary if row[0] not in (Kind.COMMIT_BOUNDARY, Kind.TOPIC)]
-        return [rows.record_batch(kind, [key], [value]) for kind, key, value in kept]
+        return [batch_of(kept)] if kept else []
 
     def close(self) -> None:
         """Abort an open transaction, which would hold back consumers. If that fails, the next attempt aborts it."""

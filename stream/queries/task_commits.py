@@ -158,6 +158,8 @@ class TaskCommits:
 
     def _settle(self, progress: _Progress, results: Sequence[pa.RecordBatch]) -> None:
         """Record what a pass has committed, and prepare the next pass of the partitions that failed."""
+        # Each search of a batch has a fixed cost, so the tasks' small batches are joined first.
+        results = pa.Table.from_batches(results, rows.SCHEMA).combine_chunks().to_batches()
         progress.summaries += [batch.filter(~is_error(batch)) for batch in results]
         progress.head_starts.clear()
         outcomes = list(map(_outcome_decoder.decode, rows.values_of(results, Kind.OUTCOME)))

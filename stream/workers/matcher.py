@@ -37,7 +37,7 @@ from tocsin.stream.kafka.formats import rows, spool
 from tocsin.stream.kafka.formats.entries import LAST_MILLIS
 from tocsin.stream.kafka.formats.match_task import MatchedBlock, MatchTask, Record
 from tocsin.stream.kafka.formats.original_records import unmatched_rows
-from tocsin.stream.kafka.formats.tally import MatchTally
+from tocsin.stream.kafka.formats.tally import MatchTally, OrdinalTally
 from tocsin.stream.workers.alert_messages import Finished, MessageWriter, records_that_fit
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, decode_batch
 from tocsin.stream.workers.notifications import ROW_BYTES, encode_notifications
@@ -85,6 +85,7 @@ def match_batches(task: MatchTask, batches: Iterator[pa.RecordBatch]) -> Iterato
     else:
         yield from rows.summary(run.counts, run.millis, run.findings)
         yield from rows.tally_rows(run.tally)
+        yield from rows.tally_rows(run.ordinal_tally)
 
 
 def run_batches(run: MatchRun, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -133,6 +134,7 @@ class MatchRun:
     findings: list[rows.Finding] = field(default_factory=list)
     message: MessageWriter | None = None
     unmarked_bytes: int = 0
+    ordinal_tally: OrdinalTally = field(default_factory=OrdinalTally)
 
     def __post_init__(self) -> None:
         self.progress = TaskProgress(self.task.spool.folder, self.task.report_seconds)
@@ -141,7 +143,8 @@ class MatchRun:
     def answer(self, matched: MatchedBlock) -> Iterator[pa.RecordBatch]:
         """Yield the notifications and dead letters of one block, and count them."""
         if len(matched.found.event):
-            for batch in encode_notifications(self.task, matched, self.tally):
+            self.ordinal_tally.add(matched.snapshot, matched.found)
+            for batch in encode_notifications(self.task, matched):
                 self.unmarked_bytes += batch.nbytes
                 yield batch
         if matched.letters:

@@ -11,14 +11,13 @@ import msgspec
 import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
-import pyarrow.compute as pc
 
 from tocsin.index.segments.storage.outages import StoreUnavailable
 from tocsin.schemas.codecs.avro_schemas import RegistryUnavailable
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.kafka.formats.tally import MatchTally
+from tocsin.stream.kafka.formats.tally import MatchTally, OrdinalTally
 
 STORE_OUTAGE = b"the object store does not answer the worker on "
 """Begins the reason of a task that is postponed for this cause."""
@@ -59,7 +58,7 @@ class Kind(IntEnum):
     NOTIFICATION_WITH_TOPIC = 20
     """key: that of a notification record; value: its topic, headers and value, see `split_topic`."""
     MATCH_COUNTS = 21
-    """value: the task's matches by subscription, from `MatchTally.take_encoded`."""
+    """value: the task's matches by subscription, from a tally's ``take_encoded``."""
     ALERT_LOG = 22
     """key and value of a message of `tocsin.stream.kafka.encoding.alert_log`. From a shard, score: its last offset."""
     FINDING = 23
@@ -204,7 +203,7 @@ def summary(
         )
 
 
-def tally_rows(tally: MatchTally) -> Iterator[pa.RecordBatch]:
+def tally_rows(tally: MatchTally | OrdinalTally) -> Iterator[pa.RecordBatch]:
     """Yield the row of a task's matches by subscription, unless it had none."""
     if (encoded := tally.take_encoded()) is not None:
         yield record_batch(Kind.MATCH_COUNTS, [None], [encoded])
@@ -244,7 +243,7 @@ def values_of(batches: Sequence[pa.RecordBatch], kind: int) -> list[bytes]:
     """Return the values of the rows of one kind, in order."""
     found: list[bytes] = []
     for batch in batches:
-        chosen = pc.equal(batch.column(0), kind)
-        if pc.any(chosen).as_py():
-            found += batch.column(2).filter(chosen).to_pylist()
+        if len(chosen := np.flatnonzero(batch.column(0).to_numpy() == int(kind))):
+            values = batch.column(2)
+            found += [values[row].as_py() for row in chosen.tolist()]
     return found

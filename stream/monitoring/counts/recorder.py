@@ -14,7 +14,8 @@ from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.threads import start_thread
 from tocsin.stream.base.common.wording import LogFunction
-from tocsin.stream.kafka.formats.tally import MatchTally
+from tocsin.stream.kafka.formats.tally import BySegment, MatchTally, decode_tally
+from tocsin.stream.monitoring.counts.segment_counts import SegmentCounts
 from tocsin.stream.monitoring.counts.store import CountStore
 
 DRIVER_IDS = 250_000
@@ -56,6 +57,7 @@ class MatchRecorder:
         self.index: str | IndexDirectory = index
         self._log = log
         self._tally = MatchTally(DRIVER_IDS)
+        self._segments = SegmentCounts()
         self._lock = threading.Lock()
         self._closing = threading.Event()
         self._failing = False
@@ -73,16 +75,26 @@ class MatchRecorder:
 
     def record(self, tallies: Iterable[bytes]) -> None:
         """Add the encoded tallies of a micro-batch that has just been committed."""
+        millis, by_segment = time.time_ns() // 1_000_000, list[BySegment]()
         with self._lock:
             self._matching = True
-            for encoded in tallies:
-                self._tally.add_encoded(encoded, time.time_ns() // 1_000_000)
+            for decoded in map(decode_tally, tallies):
+                if isinstance(decoded, dict):
+                    by_segment.append(decoded)
+                else:
+                    self._tally.add_decoded(decoded, millis)
+            try:
+                self._segments.add(self.index, by_segment, millis)
+            except (TocsinError, OSError) as error:
+                self._report(error)
 
     def write(self, create: bool = False) -> None:
         """Write the collected counts. The database is created if there are any, or if ``create`` is set."""
         with self._lock:
             tally, self._tally = self._tally, MatchTally(DRIVER_IDS)
+            segments, self._segments = self._segments, SegmentCounts(self._segments)
         try:
+            segments.add_to(tally, DRIVER_IDS)
             if (totals := tally.take()) is not None:
                 # Sorted ids visit each page of the database once.
                 self._store.add(sorted(zip(totals.ids, totals.matches.tolist(), totals.millis.tolist(), strict=True)))
@@ -91,11 +103,14 @@ class MatchRecorder:
             if self._matching and not self._closing.is_set():  # before the first event, the index may be incomplete
                 self._sweep()
         except (TocsinError, OSError) as error:
-            if not self._failing:
-                self._log(f"warning: match counts are not being updated: {error}")
-            self._failing = True
+            self._report(error)
         else:
             self._failing = self._failing and totals is None
+
+    def _report(self, error: Exception) -> None:
+        if not self._failing:
+            self._log(f"warning: match counts are not being updated: {error}")
+        self._failing = True
 
     def _run(self) -> None:
         self.write(create=True)
