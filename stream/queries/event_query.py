@@ -26,7 +26,7 @@ from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.commit_advice import CommitAdvice
 from tocsin.stream.queries.index_versions import IndexVersions
 from tocsin.stream.queries.match_passes import MatchPasses
-from tocsin.stream.queries.pass_planner import PassPlanner
+from tocsin.stream.queries.pass_planner import PassPlanner, count_tasks
 from tocsin.stream.queries.task_commits import Rows, TaskCommits
 from tocsin.stream.workers import matcher
 
@@ -86,7 +86,7 @@ class EventBatches(QueryBatches):
 
         seconds, counts = (perf_counter_ns() - waited) / 1e9, rows.total_counts(results)
         matched = waited + round(1e9 * (seconds - committed.seconds))
-        self.size.observe(events, seconds)
+        self.size.observe(events, seconds, count_tasks(start, end, task.shards))
         self.planner.observe(counts, start, end)
         if self.tasks is None:
             self._advice.observe(is_full and not self.output.budget.recent_cause, committed.seconds, seconds)

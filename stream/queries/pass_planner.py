@@ -75,6 +75,11 @@ class PassPlanner:
         self._cost.observe(counts, _count_partitions(start, end))
 
 
+def count_tasks(start: Offsets, end: Offsets, shards: int) -> int:
+    """Return the number of tasks with input in a pass over a large micro-batch. Shards add a task that merges."""
+    return _count_partitions(start, end) * (shards + 1 if shards > 1 else 1)
+
+
 def _choose_code_generation(frame: DataFrame, events: int) -> None:
     set_code_generation(frame, events > SMALL_EVENTS)
 
