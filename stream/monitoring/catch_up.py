@@ -10,6 +10,9 @@ RECENT = 0.5
 KEEPING_UP_SECONDS = 2.0
 """Shorter estimates are not logged: the job is keeping up."""
 
+KEEPING_UP_BATCHES = 3
+"""A healthy job lags by the running micro-batch and the next one, and their sizes vary."""
+
 
 class CatchUp:
     """Tracks the rate at which the lag shrinks, from periodic samples."""
@@ -17,6 +20,16 @@ class CatchUp:
     def __init__(self) -> None:
         self._before: tuple[int, float] | None = None
         self._closing: float | None = None
+        self._normal_lag = 0.0
+
+    def is_behind(self, lag: int, events: int, batches: int, seconds: float) -> bool:
+        """Return whether a lag is more than that of a healthy job, given the work of the last ``seconds``."""
+        if batches:
+            rate = events / max(seconds, 1e-3)
+            self._normal_lag = max(KEEPING_UP_BATCHES * events / batches, KEEPING_UP_SECONDS * rate)
+        elif self._before is None or not self._before[0]:
+            return False  # the first events after a lull
+        return lag > self._normal_lag
 
     def seconds(self, lag: int, now: float) -> float | None:
         """Add a sample and return the estimated seconds to catch up: infinity if the lag grows, None if unknown.

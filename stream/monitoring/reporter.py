@@ -79,7 +79,9 @@ class Reporter:
     ) -> None:
         """Log the metrics, and append them to the metrics file if there is one."""
         self._due = time.monotonic() + self._interval
-        left = self._catch_up.seconds(lag, time.monotonic())
+        is_behind = self._catch_up.is_behind(lag, snapshot.counts.records, snapshot.batches, snapshot.seconds)
+        estimate = self._catch_up.seconds(lag, time.monotonic())
+        left = estimate if is_behind else None
         record = MetricsRecord(time.time(), lag, left, subscriptions, segments, snapshot, spark_ms, subscription_lag)
         line = metrics.format_line(snapshot, lag, subscriptions, segments, left, subscription_lag)
         self._log.write(logging.INFO, line, metrics=record)
