@@ -7,9 +7,10 @@ import time
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
-from itertools import islice
+from itertools import islice, pairwise
 
 import msgspec
+import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 from confluent_kafka import KafkaError, KafkaException, Producer
@@ -19,7 +20,7 @@ from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.destination_checks import DestinationChecks, FailedRecords, Gate
 from tocsin.stream.kafka.bulk_produce import ANY_PARTITION, BulkProducer
-from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
+from tocsin.stream.kafka.client_config import DEFAULT_PARTITIONER, JAVA_PARTITIONER
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record, header_bytes
 from tocsin.stream.kafka.encoding.alert_log import split_message
 from tocsin.stream.kafka.formats import rows
@@ -27,7 +28,7 @@ from tocsin.stream.kafka.formats.original_records import Original, decode_origin
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.formats.transaction_parts import Row, rows_of
 from tocsin.stream.kafka.output_topics import OutputTopics, describe_removal, generate_key
-from tocsin.stream.kafka.partitioners import partition_of
+from tocsin.stream.kafka.partitioners import consistent_partitions, partition_of
 from tocsin.stream.kafka.topic_descriptions import Rejection
 
 ROWS_PER_POLL = 10_000
@@ -40,6 +41,12 @@ OVERLAP_BYTES = 250_000
 
 COLUMN_BACKLOG_BYTES = 8_000_000
 """A column waits while about this much is unacknowledged. Columns are queued much faster than brokers take them."""
+
+SPLIT_ROWS, METADATA_SECONDS = 5_000, 0.1
+"""A column of this length is worth a request for the number of partitions, and this is the longest wait for it."""
+
+PARTITION_ROWS = 200
+"""With fewer rows for each partition, the further calls would cost more than splitting saves."""
 
 QUEUED_RECORD_BYTES = 200
 """The memory that librdkafka needs for a record, besides its key and value."""
@@ -97,10 +104,12 @@ class RecordWriter:
         self._gates: dict[str, Gate] = {}
         self._reports = FailedRecords() if reports is None else reports
         self._watched_at = 0.0
+        self._partitions: int | None = None  # of the notifications topic, once this transaction has asked
 
     def begin(self, deadline: float) -> None:
         """Begin to write a new transaction, for which the `checks` have been prepared."""
         self.deadline, self.waited = deadline, 0.0
+        self._partitions = None
         self._reports.clear()
 
     def blame(self) -> dict[str, str]:
@@ -116,7 +125,8 @@ class RecordWriter:
         others: list[Row] = []
         for batch in batches:
             if self._bulk is not None and self._is_plain(batch):
-                self._write_column(self._bulk, batch, self._notifications)
+                for partition, part in self._split_by_partition(batch):
+                    self._write_column(self._bulk, part, self._notifications, partition)
             elif self._bulk is not None and _has_only_entries(batch):
                 self._write_column(self._bulk, batch, self._state, partition=0)
             else:
@@ -180,9 +190,30 @@ class RecordWriter:
         sizes = pc.add(pc.binary_length(keys).fill_null(0), pc.binary_length(values))
         return bool(pc.max(sizes).as_py() <= self._topics.record_bytes[self._notifications])
 
-    def _write_column(
-        self, bulk: BulkProducer, batch: pa.RecordBatch, topic: str, partition: int = ANY_PARTITION
-    ) -> None:
+    def _split_by_partition(self, batch: pa.RecordBatch) -> list[tuple[int, pa.RecordBatch]]:
+        """Split many notifications as librdkafka would, which saves it a third of its time. Leave others to it."""
+        keys, is_default = batch.column(1), self._topics.producer["partitioner"] == DEFAULT_PARTITIONER
+        is_keyed = batch.num_rows >= SPLIT_ROWS and not keys.null_count and pc.min(pc.binary_length(keys)).as_py()
+        if not (is_default and is_keyed and 0 < self._count_partitions() * PARTITION_ROWS <= batch.num_rows):
+            return [(ANY_PARTITION, batch)]
+        partitions = consistent_partitions(keys, self._count_partitions())
+        ordered = batch.take(partitions.argsort(kind="stable"))  # the records of a key keep their order
+        bounds = pairwise([0, *np.bincount(partitions).cumsum().tolist()])
+        return [(number, ordered[start:stop]) for number, (start, stop) in enumerate(bounds) if start < stop]
+
+    def _count_partitions(self) -> int:
+        """Return the partitions of the notifications topic, or 0 if the brokers do not tell at once.
+
+        The producer learns of added partitions from the same answer, so all records of a key still go to one partition.
+        """
+        if self._partitions is None:
+            self._partitions = 0
+            with suppress(KafkaException, KeyError):
+                topics = self._producer.list_topics(self._notifications, METADATA_SECONDS).topics
+                self._partitions = len(topics[self._notifications].partitions)
+        return self._partitions
+
+    def _write_column(self, bulk: BulkProducer, batch: pa.RecordBatch, topic: str, partition: int) -> None:
         _, keys, values = batch.columns
         backlog = COLUMN_BACKLOG_BYTES // (batch.nbytes // batch.num_rows + QUEUED_RECORD_BYTES)
         while len(values):

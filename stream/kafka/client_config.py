@@ -19,6 +19,9 @@ Configuration = dict[str, Any]
 REQUEST_SECONDS = 10.0
 """Timeout of one request. A silent broker delays a client this long before it turns to the broker's replacement."""
 
+DEFAULT_PARTITIONER = "consistent_random"
+"""librdkafka's own: the CRC-32 of the key."""
+
 JAVA_PARTITIONER = "murmur2_random"
 
 _EVENT_HUBS = re.compile(r"\.servicebus\.(windows\.net|usgovcloudapi\.net|chinacloudapi\.cn)\b", re.IGNORECASE)
@@ -63,8 +66,8 @@ def producer(settings: Settings) -> Configuration:
         # Bounds the memory of a producer that is faster than its brokers; the default is 1 GB.
         "queue.buffering.max.kbytes": 262_144,
         "queue.buffering.max.messages": 500_000,
-        # Must agree with the partition check of subscriptions; consistent_random is librdkafka's default.
-        "partitioner": {"murmur2": JAVA_PARTITIONER}.get(settings.subscriptions.partitioner, "consistent_random"),
+        # Must agree with the partition check of subscriptions.
+        "partitioner": {"murmur2": JAVA_PARTITIONER}.get(settings.subscriptions.partitioner, DEFAULT_PARTITIONER),
         **common(settings),
     }
 

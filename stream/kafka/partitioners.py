@@ -1,12 +1,16 @@
-"""The default partitioners of librdkafka and the Java client, used to check a subscription's partition."""
+"""The default partitioners of librdkafka and the Java client, to check or to predict a record's partition."""
 
 from __future__ import annotations
 
 import zlib
 
 import msgspec
+import numpy as np
+import numpy.typing as npt
+import pyarrow as pa
 
 from tocsin.schemas.errors import ValidationError
+from tocsin.stream.base.common.arrow_columns import to_list
 from tocsin.stream.base.config.setting_types import Partitioner
 
 _WORD = 0xFFFFFFFF
@@ -47,6 +51,12 @@ def partition_of(key: bytes, partitioner: Partitioner, partitions: int) -> int:
     if partitioner == "consistent":
         return zlib.crc32(key) % partitions
     return (murmur2(key) & 0x7FFFFFFF) % partitions
+
+
+def consistent_partitions(keys: pa.BinaryArray, partitions: int) -> npt.NDArray[np.unsignedinteger]:
+    """Return the partitions that librdkafka's default partitioner assigns to keys, none of which is null or empty."""
+    hashes = np.fromiter(map(zlib.crc32, to_list(keys)), np.uint32, len(keys))
+    return (hashes % partitions).astype(np.min_scalar_type(partitions))  # NumPy sorts up to 16 bits in linear time
 
 
 def murmur2(data: bytes) -> int:
