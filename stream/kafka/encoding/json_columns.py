@@ -20,24 +20,23 @@ from tocsin.stream.kafka.encoding.columns import EventColumns, ListLayout, Match
 
 _encode = msgspec.json.Encoder().encode
 
+_FRACTIONS = ByteRows.of([b'.%03dZ"' % millis for millis in range(1000)])
+
 
 class JsonColumns:
     """The `ColumnFormat` of JSON. Constant text is joined to the shortest column next to it."""
 
     def references(self, topic: str, records: pa.RecordBatch) -> ByteRows:
         """Encode references to records."""
-        keys, key_base64 = _keys(records.column("key"))
+        before_time, after_time = _keys(records.column("key"))
         return join(
             b'{"topic":%b,"partition":' % _encode(topic),
             _scalars(records.column("partition").to_numpy().tolist()),
             b',"offset":',
             _scalars(records.column("offset").to_numpy().tolist()),
-            b',"key":',
-            *keys,
-            b',"time":',
-            _times(records.column("millis").to_numpy()),
-            key_base64,
-            b"}",
+            *before_time,
+            *_times(records.column("millis").to_numpy()),
+            *after_time,
         )
 
     def per_match(self, matches: MatchColumns) -> list[Column]:
@@ -89,20 +88,29 @@ def _scores(points: Int64s, suffix: bytes) -> Lookup:
     return Lookup(join(_scalars((distinct / SCORE_SCALE).tolist()), suffix), np.repeat(codes, np.diff(bounds)))
 
 
-def _labels(matches: MatchColumns, suffix: bytes) -> Lookup:
+def _labels(matches: MatchColumns, suffix: bytes) -> Column:
     labels = matches.fields.labels
+    if not len(labels.data):
+        return NO_LABELS + suffix
     return Lookup(join(labels, where(np.diff(labels.offsets) == 0, NO_LABELS), suffix), matches.subscription)
 
 
-def _times(millis: Int64s) -> Lookup:
-    distinct, codes = distinct_numbers(millis)
-    texts = np.datetime_as_string(distinct.astype("datetime64[ms]"), timezone="UTC").astype(object)
-    texts[distinct == NO_TIMESTAMP] = None
-    return Lookup(_scalars(texts.tolist()), codes)
+def _times(millis: Int64s) -> list[Column]:
+    """Return the times in ISO 8601. Formatting one is slow, so that is done once for each second."""
+    seconds, fractions = np.divmod(millis, 1000)
+    distinct, codes = distinct_numbers(seconds)
+    texts = [b'"%b' % text.encode() for text in np.datetime_as_string(distinct.astype("datetime64[s]")).tolist()]
+    is_null = millis == NO_TIMESTAMP
+    return [
+        Lookup(ByteRows.of([*texts, b"null"]), np.where(is_null, len(texts), codes)),
+        Lookup(_FRACTIONS, np.where(is_null, -1, fractions)),
+    ]
 
 
-def _keys(array: pa.BinaryArray) -> tuple[list[Column], Lookup]:
-    """Return the values of the field ``key``, and the field ``key_base64``. Only plain ASCII is copied as it is."""
+def _keys(array: pa.BinaryArray) -> tuple[list[Column], list[Column]]:
+    """Return what precedes a reference's time, and what follows it. Only keys in plain ASCII are copied as they are."""
+    if array.null_count == len(array):
+        return [b',"key":null,"time":'], [b"}"]
     keys, null = from_arrow(array), array.is_null().to_numpy(zero_copy_only=False).copy()
     special = _rows_with(keys, _needs_escape(keys) | (keys.data > 0x7F))
     texts, binary, fields = [], [], []
@@ -115,7 +123,8 @@ def _keys(array: pa.BinaryArray) -> tuple[list[Column], Lookup]:
             fields.append(b',"key_base64":"%b"' % base64.b64encode(key))
     null[binary] = True
     quote = where(~null, b'"')
-    return [where(null, b"null"), quote, *_replaced(keys, special, texts), quote], _sparse(len(keys), binary, fields)
+    values = [where(null, b"null"), quote, *_replaced(keys, special, texts), quote]
+    return [b',"key":', *values, b',"time":'], [_sparse(len(keys), binary, fields), b"}"]
 
 
 def _scalars(values: Sequence[object]) -> ByteRows:
