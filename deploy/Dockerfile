@@ -35,6 +35,8 @@ RUN python -c "from tocsin.stream.base.jvm.jars import connector_jars; connector
 # This compiles only if the wheel has no kernels, as on ARM. They go into the installation, where no volume hides them.
 WORKDIR /data
 RUN tocsin compile
+# The class archive shortens each start of Spark. Building it needs neither Kafka nor the network.
+RUN python -m tocsin.stream.spark.class_archive
 # Kernels for another processor are kept in the volume.
 ENV NUMBA_CACHE_DIR=/data/numba
 

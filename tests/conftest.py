@@ -70,6 +70,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     os.environ["TOCSIN_COMPILE"] = "inline"  # otherwise a Matcher would answer from the oracle after every edit
+    os.environ["TOCSIN_BRIEF_RUN"] = "1"
     config.addinivalue_line("markers", "core: 'make test' runs it")
     config.addinivalue_line("markers", "long: added to each test without another tier; 'make test-long' runs it")
     config.addinivalue_line("markers", "slow: starts a JVM or takes long; 'make test-fast' omits it")

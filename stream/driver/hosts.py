@@ -60,11 +60,12 @@ class Host(Protocol):
 
 
 class ProcessHost:
-    """The `Host` of ``tocsin run``."""
+    """The `Host` of ``tocsin run``. ``is_continuous`` is as in `JvmLaunch`."""
 
     owns_process = True
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, is_continuous: bool = False) -> None:
+        self._is_continuous = is_continuous
         self.logger = stderr_logger(settings.job.log_format)
         self.log_place: Path | str = Path(settings.job.log_file)
         self._settings = settings
@@ -76,7 +77,7 @@ class ProcessHost:
     def launch(self, log: LogFunction) -> None:
         """Launch the JVM. Under ``spark-submit``, start Spark at once: YARN waits only 100 s for that."""
         log_to_file(self._settings)
-        self._launch = self._cleanup.enter_context(launching_jvm(self._settings))
+        self._launch = self._cleanup.enter_context(launching_jvm(self._settings, self._is_continuous))
         if is_submitted():
             log("connecting to the master of spark-submit")
             self.session(log)

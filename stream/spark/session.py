@@ -43,6 +43,9 @@ JARS, JAVA_OPTIONS, DRIVER_MEMORY = "spark.jars", "spark.driver.extraJavaOptions
 DAEMON_MODULE = "spark.python.daemon.module"
 SERIAL_COLLECTOR = "-XX:+UseSerialGC"
 
+QUICK_COMPILER, OPTIMIZING_COMPILER = "-XX:TieredStopAtLevel=1", "-XX:TieredStopAtLevel=4"
+"""For many small micro-batches, the optimizing JIT compiler costs more CPU in the first minutes than it saves."""
+
 _OF_THE_LAUNCHER = (
     *(MASTER, NAME, JARS, JAVA_OPTIONS, DRIVER_MEMORY, "spark.driver.host", "spark.driver.bindAddress"),
     *("spark.ui.enabled", "spark.ui.showConsoleProgress", "spark.python.unix.domain.socket.dir"),
@@ -55,15 +58,17 @@ LOG = get_logger("tocsin.spark")
 class JvmLaunch:
     """Launches Spark's JVM in the background. Until `spark_session` uses it, it has no Spark context.
 
+    The JVM of a job that ``is_continuous`` is slower in its first minutes, and faster from then on.
+
     Raises
     ------
     TocsinError
         Java is missing, or a jar cannot be downloaded.
     """
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, is_continuous: bool = False) -> None:
         self.log = log_to_file(settings)
-        self.conf = _configure(settings, self.log)  # in this thread, because it changes the environment
+        self.conf = _configure(settings, self.log, is_continuous)  # in this thread, because it changes the environment
         self._is_used = False
         self._processes: list[subprocess.Popen[bytes]] = []
         thread = ThreadPoolExecutor(1, "jvm-launch")
@@ -92,12 +97,12 @@ class JvmLaunch:
 
 
 @contextmanager
-def launching_jvm(settings: Settings) -> Iterator[JvmLaunch | None]:
+def launching_jvm(settings: Settings, is_continuous: bool = False) -> Iterator[JvmLaunch | None]:
     """Launch the JVM during a block that calls `spark_session` later, unless this process has one already."""
     if is_submitted() or shims.running_gateway() is not None:
         yield None
         return
-    with closing(JvmLaunch(settings)) as jvm:
+    with closing(JvmLaunch(settings, is_continuous)) as jvm:
         yield jvm
 
 
@@ -161,11 +166,14 @@ def adopt_session(host: SparkSession, settings: Settings, log: LogFunction) -> S
     return session.spark
 
 
-def _configure(settings: Settings, log: Path) -> SparkConf:
+def _configure(settings: Settings, log: Path, is_continuous: bool) -> SparkConf:
     """Return the configuration of a new Spark, and give this process the environment that goes with it."""
     jars = missing_jars(settings)
     overrides, submitted = resolve_table("spark", settings.spark), submitted_settings() if is_submitted() else {}
-    values = with_overrides(spark_settings(settings, jars, create_scratch(), [*overrides, *submitted]), overrides)
+    own = spark_settings(settings, jars, create_scratch(), [*overrides, *submitted])
+    if is_continuous:
+        own[JAVA_OPTIONS] = own[JAVA_OPTIONS].replace(QUICK_COMPILER, OPTIMIZING_COMPILER, 1)
+    values = with_overrides(own, overrides)
     if is_submitted():
         values = with_submitted(values, submitted)
         shims.add_to_class_path(jars)
@@ -302,8 +310,7 @@ def _java_options(log_format: LogFormat, scratch: Path | None) -> tuple[str, ...
     return (
         # Stopping a query during a Python batch function often overflows the default stack.
         "-Xss16m",
-        # For many small micro-batches, the optimizing JIT compiler costs more CPU in the first minutes than it saves.
-        "-XX:TieredStopAtLevel=1",
+        QUICK_COMPILER,
         SERIAL_COLLECTOR,
         *LOCALE_OPTIONS,
         # Also the default of spark.local.dir.

@@ -30,6 +30,7 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.base.jvm.jars import broker_jars, connector_jars
 from tocsin.stream.base.jvm.java import java_executable
+from tocsin.stream.driver.job import BRIEF_VARIABLE
 from tocsin.stream.driver.job_process import JobProcess
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.spark.daemon import SUBSET
@@ -158,7 +159,7 @@ class _Demo:
                 ensure_topics(settings)
                 traffic.subscribe(load.subscriptions | alerts.alert_subscriptions(), lambda: _check_alive(stop, broker))
             self._await_kernels(broker, stop)
-            with (_SubsetJob if self._kernels == DEMO else JobProcess)(settings, folder) as job:
+            with (_SubsetJob if self._kernels == DEMO else _BriefJob)(settings, folder) as job:
                 if self.serve is not None:
                     self._start(broker, job, stop)
                     self._serve(self.serve, settings, load, partial(_wait, stop, broker, job))
@@ -263,7 +264,15 @@ class _Demo:
         }
 
 
-class _SubsetJob(JobProcess):
+class _BriefJob(JobProcess):
+    """A job that ends before its JVM would be warm."""
+
+    def start(self, **environment: str) -> None:
+        """Start the job."""
+        super().start(**environment, **{BRIEF_VARIABLE: "1"})
+
+
+class _SubsetJob(_BriefJob):
     """A job that starts with only the demo's kernels, and keeps to their mask width."""
 
     def start(self, **environment: str) -> None:

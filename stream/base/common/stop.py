@@ -37,6 +37,7 @@ class StopRequest:
     """
 
     def __init__(self, say: LogFunction, tell: Callable[[object], None] = print, exits: bool = True) -> None:
+        self.is_signalled = False
         self._exits = exits
         self._log = say
         self._report_error = tell
@@ -60,13 +61,14 @@ class StopRequest:
         threading.Thread(target=self._listen, args=(read,), name="signals", daemon=True).start()
 
     def _listen(self, pipe: int) -> None:
-        is_first = True
         while received := os.read(pipe, 1):
             if received[0] in SIGNALS:
                 self.begin()
-                if is_first:  # logged here, because a signal handler can interrupt a thread that is logging
+                if (
+                    not self.is_signalled
+                ):  # logged here, because a signal handler can interrupt a thread that is logging
                     self._log(f"stopping on {signal.Signals(received[0]).name}, which takes up to {STOP_SECONDS:g} s")
-                is_first = False
+                self.is_signalled = True
 
     def begin(self, error: object = None) -> None:
         """Request a stop, optionally because of an error. Only the first call has an effect."""

@@ -2,16 +2,52 @@
 
 from __future__ import annotations
 
+import hashlib
+import os
 import sys
+from contextlib import suppress
 from pathlib import Path
+
+from tocsin.index.segments.storage.cache_folder import cache_folder
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.jvm.java import java_executable
+from tocsin.stream.base.jvm.spark_home import spark_home
 
 
 def archive_file() -> Path:
-    """Return the archive's path. It is inside the Python environment, because it is specific to that one's jars."""
-    return Path(sys.prefix) / "share" / "tocsin" / "spark-classes.jsa"
+    """Return the archive's path. It is specific to the Python environment's jars, and is kept there if possible."""
+    installed = Path(sys.prefix) / "share" / "tocsin" / "spark-classes.jsa"
+    if os.access(sys.prefix, os.W_OK) or os.access(installed, os.R_OK):
+        return installed
+    return cache_folder() / "archives" / f"{hashlib.sha256(os.fsencode(sys.prefix)).hexdigest()[:16]}.jsa"
 
 
 def archive_options() -> tuple[str, ...]:
     """Return the JVM options that use the archive, or none if there is no archive."""
     file = archive_file()
-    return (f"-XX:SharedArchiveFile={file}",) if file.exists() else ()
+    return (f"-XX:SharedArchiveFile={file}",) if os.access(file, os.R_OK) else ()
+
+
+def is_attempt_due(file: Path) -> bool:
+    """Return whether the archive can be written, and has not been attempted with the present Java and Spark."""
+    with suppress(OSError, TocsinError):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        note = _note_of(file)
+        return os.access(file.parent, os.W_OK) and not (note.exists() and note.read_bytes() == _describe_inputs())
+    return False
+
+
+def record_attempt(file: Path) -> None:
+    """Note an attempt that has ended. One that has failed would fail at each start, and is not repeated either."""
+    with suppress(OSError, TocsinError):
+        _note_of(file).write_bytes(_describe_inputs())
+
+
+def _note_of(file: Path) -> Path:
+    return file.with_suffix(".attempt")
+
+
+def _describe_inputs() -> bytes:
+    """A JVM rejects an archive once a jar has another modification time, as after any installation."""
+    files = java_executable(), *(spark_home() / "jars").glob("spark-core_*.jar")
+    return b"".join(b"%b %d\n" % (os.fsencode(file), file.stat().st_mtime) for file in files)
