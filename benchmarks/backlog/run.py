@@ -4,8 +4,9 @@ Workloads: ``flights`` has the demo's flights (seed 2013) and generated subscrip
 ``many`` and ``few`` have event patterns without ranges, with 12.5 and 0.12 matches per event. Their output is checked.
 
 Each contender gets its own broker and job on this machine: the job in each commit mode, a release, and either an empty
-Spark pipeline or, for the patterns, event-ruler in Kafka Streams. After a warm-up, the latency is measured at 1,000
-events/s. The job then drains backlogs, while no generator or consumer runs.
+Spark pipeline or, for the patterns, event-ruler in Kafka Streams. The latency is measured at 1,000 events/s: in the
+first half minute, and again after a warm-up of five minutes, in which each JVM compiles its code. The job then drains
+backlogs, while no generator or consumer runs.
 
 Command: ``python -m benchmarks.backlog [--workload flights many few] [--contenders driver auto 0.5.0 streams]``
 """
@@ -36,7 +37,10 @@ from benchmarks.support.timing import processor
 from tocsin.stream.apps.demo.workload import Workload
 
 RATE = 1_000
-WARM_UP_EVENTS = 150_000
+WARM_UP_EVENTS, WARM_UP_SECONDS = 150_000, 300.0
+COLD_SHARE = 0.1
+"""The part of the warm-up that gives the cold latency."""
+
 UPDATES = PAUSES = 15
 MODES = ("driver", "tasks", "auto")
 EMPTY, STREAMS = "empty", "streams"
@@ -47,12 +51,16 @@ PATTERN_SETTINGS = ("job.top=0", "topics.partitions=4", "job.metrics_interval_se
 
 
 class Effort(NamedTuple):
-    """The size of a run: its subscriptions, the events of a backlog, the seconds of a steady load, and the rounds."""
+    """The size of a run: its subscriptions, the events of a backlog, the seconds of a steady load, and the rounds.
+
+    ``warm_up`` is the duration of the steady load before the rounds.
+    """
 
     subscriptions: int
     events: int
     seconds: float
     rounds: int
+    warm_up: float = WARM_UP_SECONDS
 
 
 class Row(msgspec.Struct, frozen=True):
@@ -80,6 +88,8 @@ class Row(msgspec.Struct, frozen=True):
         The share of a core that the job and the broker use without any records.
     matches
         The matches per event, if the output was checked.
+    cold_p50
+        The median latency at the beginning of the warm-up, in milliseconds.
     """
 
     contender: str
@@ -95,6 +105,7 @@ class Row(msgspec.Struct, frozen=True):
     pause_milliseconds: Samples = []
     idle_percent: Samples = []
     matches: float = 0.0
+    cold_p50: float = 0.0
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -102,7 +113,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     options = _parse_options(argv)
     require_folder()
     console, rows = Console(), list[Row]()
-    effort = Effort(options.subscriptions, options.events, options.seconds, options.rounds)
+    effort = Effort(options.subscriptions, options.events, options.seconds, options.rounds, options.warm_up)
     for name in options.workload:
         if name == FLIGHTS:
             measured = measure_flights(options.contenders, options.top, effort, console)
@@ -145,9 +156,10 @@ def measure_job(
     settings += [f"job.commit={contender}"] if contender in MODES else []
     with running_job(workload, effort.subscriptions, console, *settings, release=release, command=program) as bench:
         start = bench.time_start()
+        cold = bench.load.steady(RATE, COLD_SHARE * effort.warm_up)
         bench.load.burst(min(WARM_UP_EVENTS, effort.events))
         bench.job.await_lag(0)
-        bench.load.steady(RATE, 2 * effort.seconds)
+        bench.load.steady(RATE, (1 - COLD_SHARE) * effort.warm_up)
         intervals = [bench.load.steady(RATE, effort.seconds) for _ in range(effort.rounds)]
         bench.job.await_lag(0)
         time.sleep(1)  # let the last notifications arrive
@@ -176,6 +188,7 @@ def measure_job(
         pause_milliseconds=pauses,
         idle_percent=idle,
         matches=0.0 if check is None else check.matches_per_event,
+        cold_p50=float(np.median(bench.clock.latencies(*cold))),
     )
 
 
@@ -216,12 +229,13 @@ def format_table(rows: Sequence[Row]) -> str:
 def format_comparison(rows: Sequence[Row]) -> str:
     """Return the figures of one workload of patterns as a Markdown table."""
     header = [f"{format_rounded(rows[0].matches)} matches per event", "Backlog, events/s", "p50, ms", "p99, ms"]
-    header += ["After a pause, ms", "Idle, % of a core", "Start, s", "Memory, MB"]
+    header += ["Cold p50, ms", "After a pause, ms", "Idle, % of a core", "Start, s", "Memory, MB"]
     names = {STREAMS: "Kafka Streams"} | {mode: f"Tocsin, `{mode}`" for mode in MODES}
     lines = [
         [
             names.get(row.contender, f"Tocsin {row.contender}, `driver`"),
             *cells,
+            format_rounded(row.cold_p50) if row.cold_p50 else "–",
             *map(format_median, (row.pause_milliseconds, row.idle_percent)),
             *map(format_rounded, (row.start_seconds, row.megabytes)),
         ]
@@ -243,5 +257,6 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     )
     parser.add_argument("--events", type=command.count, default=600_000, help="size of a backlog")
     parser.add_argument("--seconds", type=command.amount, default=10.0, help="of each steady load")
+    parser.add_argument("--warm-up", type=command.amount, default=WARM_UP_SECONDS, help="seconds of steady load")
     parser.add_argument("--rounds", type=command.count, default=3)
     return parser.parse_args(argv)

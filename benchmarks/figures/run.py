@@ -30,6 +30,8 @@ from benchmarks.figures.pages import PAGES, fill_page
 from benchmarks.figures.results import FILE, Figures, describe_setting, read_figures
 from benchmarks.figures.tables import JOBS, LIMITED_WAIT, LOADED, ONE_SUBSCRIBER, THREADED, WORKLOADS, format_sections
 from benchmarks.harness.flights import flights
+from benchmarks.scaling import run as scaling
+from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support import command
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write, write_json
@@ -61,7 +63,7 @@ def main(argv: Sequence[str] | None = None) -> None:
         parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
     require_folder()
     figures = read_figures() if options.report else _measure(options.scale, options.resume)
-    sections = format_sections(figures)
+    sections = format_sections(figures) | format_scaling(read_scaling(scaling.FILE))
     draw_chart(figures, RESULTS / "peers.png")
     if VARIABLE in os.environ:
         print(*sections.values(), sep="\n")
@@ -108,7 +110,7 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
     for name, (contender, top) in JOBS.items():
         if name not in figures.jobs:
             events = 400_000 if top <= 1 else 200_000  # both take 10 to 20 seconds
-            sizes = backlog.Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS)
+            sizes = backlog.Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS, _warm_up(scale))
             figures.jobs[name] = backlog.measure_job(workload(), contender, top, sizes, console)
             yield name
     yield from _measure_beside_peer(figures, console)
@@ -131,13 +133,20 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
     if not figures.dataframes:
         figures.dataframes = list(measure_sizes([scaled(1_000)] * ROUNDS, scaled(5_000), ["default"]))
         yield "DataFrames"
+    write_json(scaling.FILE, *scaling.measure([ROOT / "src"], scale, console))
+    yield "the serial work"
+
+
+def _warm_up(scale: float) -> float:
+    return max(backlog.WARM_UP_SECONDS * scale, 10)
 
 
 def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
     scale = figures.setting.scale
     for name, events in PEER_BACKLOGS.items():
         if name not in figures.beside_peer:
-            sizes = backlog.Effort(round(100_000 * scale), round(events * scale), max(8 * scale, 1), ROUNDS)
+            seconds = max(8 * scale, 1)
+            sizes = backlog.Effort(round(100_000 * scale), round(events * scale), seconds, ROUNDS, _warm_up(scale))
             figures.beside_peer[name] = list(backlog.measure_patterns(name, PEER_CONTENDERS, sizes, console))
             yield f"the job beside its peer, with {name} matches"
 

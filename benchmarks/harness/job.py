@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -87,7 +88,7 @@ class BenchJob:
             self._environment["PYTHONPATH"] = str(release)
         if command is not None:
             self._process.command = command(self.settings, folder)
-            self._environment["PYTHONPATH"] = str(ROOT)
+            self._environment["PYTHONPATH"] = os.pathsep.join(str(path) for path in (release, ROOT) if path)
 
     def subscribe(self, bodies: dict[str, bytes]) -> None:
         """Publish subscriptions to the subscriptions topic."""

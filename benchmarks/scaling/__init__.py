@@ -1,0 +1,1 @@
+"""The work that more executors cannot share, and the ceilings that it sets."""

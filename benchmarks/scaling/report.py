@@ -1,0 +1,146 @@
+"""The measured costs, and the ceilings that they imply for clusters."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+import numpy as np
+
+from benchmarks.scaling.job import TOP, Layout
+from benchmarks.scaling.meter import ALERTS, JVM, MERGES, PARTS, PYTHON, Seconds
+from benchmarks.support.samples import format_rounded
+from benchmarks.support.tables import format_figures, format_table
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.queries.batch_size import MIN_EVENTS, next_limit
+
+CORES = (16, 64, 256)
+
+Item = Literal[
+    "micro-batch",
+    "notification",
+    "alert",
+    "new subscription",
+    "replaced subscription",
+    "subscription of a first load",
+    "rebuilt subscription",
+]
+
+_IN_TURN = [PYTHON, JVM, ALERTS]
+"""The parts whose times are added up. Merges run beside them, and writing counts takes at most 3 % of a core."""
+
+
+class Cost(msgspec.Struct, frozen=True):
+    """The CPU seconds of each of the `PARTS` for one item of work."""
+
+    item: Item
+    layout: Layout
+    seconds: list[float]
+
+
+class Scaling(msgspec.Struct, frozen=True):
+    """The costs of one version, and the machine on which they were measured."""
+
+    machine: str
+    costs: list[Cost]
+
+    def find(self, item: Item, commit: str = "tasks", has_shards: bool = False) -> list[Cost]:
+        """Return the costs of an item, by ascending number of partitions."""
+        wanted = item, commit, has_shards
+        found = (one for one in self.costs if (one.item, one.layout.commit, one.layout.shards > 1) == wanted)
+        return sorted(found, key=lambda one: one.layout)
+
+    def nearest(self, item: Item, partitions: int, commit: str = "tasks", has_shards: bool = False) -> Seconds:
+        """Return the cost of an item in the job whose number of partitions is nearest."""
+        costs = self.find(item, commit, has_shards)
+        return np.array(min(costs, key=lambda one: abs(one.layout.partitions - partitions)).seconds)
+
+    def fit_batches(self, has_shards: bool = False) -> tuple[Seconds, Seconds]:
+        """Return the fixed cost of a micro-batch, and the cost of each of its partitions."""
+        batches = self.find("micro-batch")
+        partition, fixed = np.polyfit([one.layout.partitions for one in batches], [one.seconds for one in batches], 1)
+        if has_shards:
+            [sharded] = self.find("micro-batch", has_shards=True)
+            partition = (sharded.seconds - fixed) / sharded.layout.partitions
+        return fixed, partition
+
+
+def read_scaling(file: Path) -> Scaling:
+    """Return stored costs."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=Scaling)
+    except (OSError, msgspec.DecodeError) as error:
+        raise TocsinError(f"{file} cannot be read ({error}); run python -m benchmarks.scaling") from None
+
+
+def format_scaling(scaling: Scaling) -> dict[str, str]:
+    """Return both tables by their names in the pages."""
+    return {"serial-costs": format_costs(scaling), "ceilings": format_ceilings(scaling)}
+
+
+def format_costs(scaling: Scaling) -> str:
+    """Return the costs as a Markdown table."""
+    fixed, partition = scaling.fit_batches()
+    lines = [
+        _cost_line("A micro-batch, ms", "", 1e3 * fixed),
+        _cost_line("A partition in it, ms", "", 1e3 * partition),
+        _cost_line("The same with shards", "", 1e3 * scaling.fit_batches(has_shards=True)[1]),
+    ]
+    for one in sorted(scaling.costs, key=lambda one: (one.item, one.layout)):
+        if one.item != "micro-batch":
+            name = f"{one.item.capitalize()}, µs"
+            lines.append(_cost_line(name, _describe(one.layout), 1e6 * np.array(one.seconds)))
+    return format_figures(["CPU time", "Job", *(part[0].upper() + part[1:] for part in PARTS)], lines, labels=2)
+
+
+def format_ceilings(scaling: Scaling) -> str:
+    """Return the extrapolated rates as a Markdown table, with the largest cost at each."""
+    shards = scaling.find("micro-batch", has_shards=True)[0].layout.shards
+    rows: dict[str, list[tuple[float, str]]] = {
+        f"Events/s, top {TOP}, `driver`": [event_ceiling(scaling, Layout(cores, "driver")) for cores in CORES],
+        f"Events/s, top {TOP}, `tasks` or `auto`": [event_ceiling(scaling, Layout(cores)) for cores in CORES],
+        f"The same with {shards} shards": [
+            event_ceiling(scaling, Layout(cores // shards, shards=shards)) for cores in CORES
+        ],
+        "Alerts/s": [_ceiling(scaling.nearest("alert", cores)) for cores in CORES],
+        "New subscriptions/s": [_ceiling(scaling.nearest("new subscription", cores)) for cores in CORES],
+        "Subscriptions/s, first load": [_ceiling(scaling.nearest("subscription of a first load", n)) for n in CORES],
+        "Replacements/s": [_ceiling(scaling.nearest("replaced subscription", cores)) for cores in CORES],
+    }
+    lines = [[name, *(f"{_round(rate)} ({cause})" for rate, cause in cells)] for name, cells in rows.items()]
+    table = format_table(["Ceiling, **extrapolated**", *(f"{cores} cores" for cores in CORES)], lines)
+    return f"{table}\nThe costs were measured on {scaling.machine}.\n"
+
+
+def event_ceiling(scaling: Scaling, layout: Layout) -> tuple[float, str]:
+    """Return the rate of a backlog if the executors took no time, and its largest cost."""
+    has_shards = layout.shards > 1
+    fixed, partition = (seconds[_IN_TURN].sum() for seconds in scaling.fit_batches(has_shards))
+    event = TOP * scaling.nearest("notification", layout.partitions, layout.commit, has_shards)[_IN_TURN].sum()
+    tasks, events = layout.partitions * (layout.shards + has_shards), MIN_EVENTS
+    fixed, event = fixed + partition * layout.partitions, max(event, 0.0)
+    for _ in range(100):  # the job's limit on a micro-batch settles
+        events = next_limit(events, fixed + events * event, tasks)
+    return events / (fixed + events * event), "partitions" if fixed > events * event else "notifications"
+
+
+def _ceiling(seconds: Seconds) -> tuple[float, str]:
+    return 1 / max(seconds[_IN_TURN].sum(), seconds[MERGES]), PARTS[_largest_part(seconds)]
+
+
+def _largest_part(seconds: Seconds) -> int:
+    return MERGES if seconds[MERGES] > seconds[_IN_TURN].sum() else max(_IN_TURN, key=seconds.__getitem__)
+
+
+def _round(rate: float) -> str:
+    return format_rounded(float(f"{rate:.2g}"))
+
+
+def _describe(layout: Layout) -> str:
+    return f"{layout.partitions} partitions, `{layout.commit}`" + f", {layout.shards} shards" * (layout.shards > 1)
+
+
+def _cost_line(name: str, job: str, values: Seconds) -> Sequence[str]:
+    return [name, job, *(format_rounded(round(value, 2)) for value in values.tolist())]
