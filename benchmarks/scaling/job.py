@@ -37,7 +37,6 @@ QUIET_SHARE = 0.03
 """A part has finished its work once it uses less than this share of a core."""
 
 POLICY_GROUPS = 1_000
-ALERT_TOPIC = "tocsin.alert-notifications"
 
 
 class Layout(NamedTuple):
@@ -76,10 +75,9 @@ class MeteredJob:
 
     def measure_notification(self, events: int, rounds: int, small_batch: Seconds) -> Seconds:
         """Return the cost of a notification, in micro-batches with so many events in each partition."""
-        topic = self._job.settings.topics.notifications
-        before = self._written(topic)
+        before = self._count_notifications()
         seconds = [self._measure(partial(self._publish, self._events, events)) - small_batch for _ in range(rounds)]
-        cost: Seconds = np.sum(seconds, axis=0) / (self._written(topic) - before)
+        cost: Seconds = np.sum(seconds, axis=0) / (self._count_notifications() - before)
         return cost
 
     def measure_import(self, count: int) -> tuple[Seconds, Seconds]:
@@ -99,9 +97,9 @@ class MeteredJob:
         self._subscribe({f"policy-{n}": msgspec.json.encode(body) for n, body in enumerate(bodies)})
         keyed = (b'{"g":%d,"k":"host-%d"}' % (n % POLICY_GROUPS, n) for n in itertools.count())
         self._measure(partial(self._publish, keyed, SMALL_EVENTS), True)  # starts the stage
-        before, alerts = self._written(ALERT_TOPIC), TOP * events * self._partitions
+        before, alerts = self._count_notifications(), TOP * events * self._partitions
         seconds = self._measure(partial(self._publish, keyed, events), True)
-        if (written := self._written(ALERT_TOPIC) - before) < alerts:
+        if (written := self._count_notifications() - before) < alerts:
             raise TimeoutError(f"the alert stage paused after {written:,} of {alerts:,} alerts")
         return (seconds - small_batch) / alerts
 
@@ -141,8 +139,9 @@ class MeteredJob:
         self._producer.produce(self._job.settings.topics.events, b"{}")
         self._producer.flush()
 
-    def _written(self, topic: str) -> int:
-        return sum(self._ends.of(topic).values())
+    def _count_notifications(self) -> int:
+        """Return the offsets of the topic. The transactions' markers among them are few."""
+        return sum(self._ends.of(self._job.settings.topics.notifications).values())
 
 
 @contextmanager
@@ -150,7 +149,6 @@ def metered_job(workload: Workload, layout: Layout, events: int, release: Path |
     """Run a job whose micro-batches can have so many events in each partition."""
     settings = {
         "topics.partitions": layout.partitions,
-        "topics.alert_notifications": ALERT_TOPIC,
         "job.commit": layout.commit,
         "job.shards": layout.shards,
         "job.top": TOP,

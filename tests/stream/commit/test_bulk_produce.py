@@ -8,6 +8,7 @@ import confluent_kafka
 import pyarrow as pa
 import pytest
 from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka.admin import AdminClient, NewPartitions
 
 from tests.e2e.harness import quiet, set_topic_config
 from tests.support.stream.own_topics import settings_of_its_own
@@ -87,6 +88,33 @@ def test_both_ways_write_equal_bytes_to_equal_partitions_in_equal_order(output_w
     assert found[0] == found[1]
     assert all(found[0])
     assert sorted(record[:2] for partition in found[0] for record in partition) == pairs(batches)
+
+
+@pytest.mark.parametrize(
+    "given", [(), ("kafka.client.queue.buffering.max.messages=37",)], ids=["default", "full queue"]
+)
+def test_split_columns_reach_the_partitions_of_the_loop_also_after_the_topic_has_grown(
+    output_with, broker, monkeypatch, given
+):
+    monkeypatch.setattr(record_writer, "SPLIT_ROWS", 100)
+    monkeypatch.setattr(record_writer, "PARTITION_ROWS", 10)
+    monkeypatch.setattr(record_writer, "METADATA_SECONDS", 30)
+    produce, chosen, found = BulkProducer.produce, set(), []
+    monkeypatch.setattr(BulkProducer, "produce", lambda *call: chosen.add(call[-1]) or produce(*call))
+    batches = [notifications(500), notifications(20, seed=2), notifications(300, seed=3)]
+    admin = AdminClient(quiet(broker.bootstrap_servers))
+    for bulk in (True, False):
+        (output := output_with(bulk, *given)).commit(batches, {0: 1})
+        topic = output._settings.topics.notifications
+        admin.create_partitions([NewPartitions(topic, 5)])[topic].result(30)
+        client = admin if bulk else output._producer  # the loop would notice only at its next refresh
+        wait_for(
+            lambda client=client, topic=topic: len(client.list_topics(topic, 30).topics[topic].partitions) == 5, 30
+        )
+        output.commit(batches, {0: 2})
+        found.append(committed(output))
+    assert found[0] == found[1]
+    assert chosen == {bulk_produce.ANY_PARTITION, *range(5)}
 
 
 @pytest.mark.parametrize("policy", ["delete", "compact"])

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import math
+import re
+from types import SimpleNamespace
 
 import pytest
 
+from tocsin.stream.kafka.formats.rows import Counts
 from tocsin.stream.monitoring.catch_up import CatchUp, format_catch_up
 from tocsin.stream.monitoring.metrics import MetricsSnapshot, format_line
+from tocsin.stream.monitoring.reporter import Reporter
 
 
 def test_the_time_left_is_the_lag_over_the_rate_at_which_it_shrinks() -> None:
@@ -46,3 +50,24 @@ def test_estimate_is_logged_unless_the_job_keeps_up() -> None:
         MetricsSnapshot(seconds=5.0), 12_000, 1, 1, catch_up=8.0
     )
     assert format_line(MetricsSnapshot(), 0, 1, 1, subscription_lag=5_000).endswith(", subscription lag 5,000")
+
+
+def logged(samples):
+    """Return what the metrics lines say after the lag, given the lag, events and micro-batches of each interval."""
+    lines = []
+    reporter = Reporter(5.0, None, log=SimpleNamespace(write=lambda level, line, metrics: lines.append(line)))
+    for lag, events, batches in samples:
+        reporter.report(MetricsSnapshot(5.0, batches, Counts(records=events)), lag, 1, 1, {})
+    return [re.search(r"lag [\d,]+(?: \((\D+).*\))?, index", line)[1] for line in lines]
+
+
+def test_a_lag_of_one_or_two_micro_batches_gets_no_estimate() -> None:
+    steady = [(lag, 5_000, 14) for lag in (300, 722, 690, 350, 1_400)]
+    slow = [(lag, 20_000, 1) for lag in (21_000, 39_000, 25_000)]
+    sporadic = [(0, 0, 0), (3, 0, 0), (0, 3, 1), (0, 0, 0), (500, 0, 0)]
+    assert [set(logged(samples)) for samples in (steady, slow, sporadic)] == [{None}] * 3
+
+
+def test_a_job_that_falls_behind_or_stalls_says_so() -> None:
+    assert logged([(300, 5_000, 14), (9_000, 5_000, 2), (30_000, 5_000, 2)]) == [None, "not shrinking", "not shrinking"]
+    assert logged([(300, 5_000, 14), (5_300, 0, 0)]) == [None, "not shrinking"]

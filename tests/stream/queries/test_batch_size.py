@@ -29,6 +29,14 @@ def test_the_limit_follows_the_throughput_within_its_bounds(events, seconds, lim
     assert next_limit(events, seconds) == limit
 
 
+@pytest.mark.parametrize(("tasks", "seconds"), [(16, 2.0), (256, 6.4), (4_000, 20.0)])
+def test_the_fixed_cost_of_many_tasks_does_not_shrink_the_limit(tasks, seconds):
+    events, fixed = MIN_EVENTS, min(0.012 * tasks, 10)
+    for _ in range(50):
+        events = next_limit(events, fixed + events / 400_000, tasks)
+    assert events == pytest.approx((seconds - fixed) * 400_000, rel=0.01)
+
+
 @pytest.mark.parametrize(("fixed", "normal"), [(None, 64_000), (10_000, 10_000)])
 def test_after_a_stall_the_limit_starts_low_and_grows_as_far_as_is_safe(monkeypatch, fixed, normal):
     monkeypatch.setattr(batch_size, "set_read_limit", lambda query, limit: True)

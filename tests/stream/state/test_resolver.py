@@ -127,3 +127,45 @@ def test_reading_single_entries_resolves_like_reading_whole_blocks(seed, monkeyp
         assert outcomes[0] == outcomes[1]
     for store in stores:
         store.close()
+
+
+@pytest.mark.parametrize("seed", seeds(2, 12))
+def test_columns_resolve_like_single_entries(seed, monkeypatch):
+    """Most writes replace an entry in its partition. Others are replays, late, elsewhere, removals or rejected."""
+    draw, stores, written = random.Random(seed), (StateStore(None), StateStore(None)), {0: {}, 1: {}}
+
+    def draw_entry(partition, id_, step):
+        if id_ in written[partition] and draw.random() < 0.2:
+            return written[partition][id_]
+        offset, timestamp = 100 * step + int(id_), max(0, step - draw.choice([0] * 9 + [3]))
+        record = draw.choice([b"a", b"b", b"c", b"d"] * 4 + [None])
+        digest = 0 if record is None else record[0] + 256 * int(id_)
+        write = Entry({partition: offset}, partition, offset, timestamp, record, digest=digest)
+        written[partition][id_] = draw.choice([write] * 19 + [Entry(write.read)])
+        return written[partition][id_]
+
+    replaced_in_columns, pack = 0, StateStore.pack
+
+    def counting_pack(store, ids, values):
+        nonlocal replaced_in_columns
+        known = store.get(ids.to_pylist())
+        is_stored, is_present = pack(store, ids, values)
+        replaced_in_columns += len(known.keys() & ids.filter(is_stored).to_pylist())
+        return is_stored, is_present
+
+    monkeypatch.setattr(StateStore, "pack", counting_pack)
+    for step in range(25):
+        numbers, tasks = range(2 * step, 2 * step + 40), []
+        for partition in (0, 1):
+            ids = [b"%d" % n for n in numbers if draw.random() < (0.6 if n % 2 == partition else 0.02)]
+            tasks.append((partition, {id_: draw_entry(partition, id_, step) for id_ in ids}))
+        outcomes = []
+        for store, least in zip(stores, (2, 10**6), strict=True):
+            pack_eagerly(monkeypatch, least)
+            resolution, records = resolve_in(store, results_of(*tasks))
+            by_id = sorted(records, key=lambda record: record[1])
+            outcomes.append((resolution, by_id, store.get([b"%d" % n for n in range(100)]), store.fingerprint))
+        assert outcomes[0] == outcomes[1]
+    assert replaced_in_columns > 100
+    for store in stores:
+        store.close()

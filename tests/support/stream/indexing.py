@@ -18,6 +18,7 @@ from tocsin.schemas.filters.parser import format_filter
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.base.common.index_location import IndexLocation
 from tocsin.stream.base.config.query_names import state_topic_of
+from tocsin.stream.commit import failpoints
 from tocsin.stream.driver.standby.follower import Follower
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.formats.record_headers import COLUMN_TYPE
@@ -105,6 +106,7 @@ class Indexing:
         task = msgspec.structs.replace(task, placing=PartitionCheck(self.settings.subscriptions.partitioner, len(end)))
         results = [row for p in end for row in index_records(task, self._input(p, begin.get(p, 0), end[p]))]
         version, _ = prepared.state.apply(task, results, end)
+        failpoints.reach("subscriptions.published")
         prepared.progress.published(version, end)
         if not output.covers(end):
             output.commit(results, end)

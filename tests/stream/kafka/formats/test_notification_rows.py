@@ -17,7 +17,8 @@ from tocsin.stream.kafka.dead_letter_record import record_bytes
 from tocsin.stream.kafka.formats import pieces, rows, spool
 from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.encoding import Encoding, notification_encoder
-from tocsin.stream.kafka.formats.tally import MatchTally
+from tocsin.stream.kafka.formats.tally import MatchTally, decode_tally
+from tocsin.stream.monitoring.counts.segment_counts import SegmentCounts
 from tocsin.stream.workers import notifications
 from tocsin.stream.workers.matcher import MatchTask, index_reader
 
@@ -133,9 +134,13 @@ def test_records_equal_those_of_the_per_record_encoder(tasks, format_, emit, mon
         for task in tasks:
             answers = run_tasks(msgspec.structs.replace(task, **changes), [batch], at_once=rng.choice((70, 10_000)))
             assert kafka_records(answers) == expected
-            tally = MatchTally()
-            for encoded in rows.values_of(answers, rows.MATCH_COUNTS):
-                tally.add_encoded(encoded, 0)
+            tally, segments = MatchTally(), SegmentCounts()
+            for decoded in map(decode_tally, rows.values_of(answers, rows.MATCH_COUNTS)):
+                if task.shards == 1:
+                    segments.add(task.index, [decoded], 0)
+                else:
+                    tally.add_decoded(decoded, 0)
+            segments.add_to(tally, 1_000)
             ids, matches, _ = tally.take() or ([], [], [])
             assert dict(zip(ids, matches, strict=True)) == counts
 
