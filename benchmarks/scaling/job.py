@@ -20,12 +20,13 @@ from confluent_kafka import Producer
 
 from benchmarks.harness.job import BenchJob, loading_seconds
 from benchmarks.scale.workload import KeywordLoad
-from benchmarks.scaling.meter import ALERTS, MERGES, PYTHON, Meter, Seconds
+from benchmarks.scaling.meter import ALERTS, JVM, MERGES, PYTHON, Meter, Seconds
 from benchmarks.support import processes
 from tocsin.stream.apps.demo.workload import Workload
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.kafka import clients
+from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, SUBSCRIPTIONS_PAUSE_MS
 
 TOP = 10
 SMALL_EVENTS = 2
@@ -35,6 +36,9 @@ WARM_UP_TASKS, MEASURED_TASKS = 200, 200
 IDLE_SECONDS, SETTLE_SECONDS = 3.0, 0.3
 QUIET_SHARE = 0.03
 """A part has finished its work once it uses less than this share of a core."""
+
+SUBSCRIPTIONS_SHARE = EVENTS_PAUSE_MS / (EVENTS_PAUSE_MS + SUBSCRIPTIONS_PAUSE_MS)
+"""An idle JVM polls both topics. This is the share of the subscription query, which goes on during events."""
 
 POLICY_GROUPS = 1_000
 
@@ -58,14 +62,14 @@ class MeteredJob:
         self._idle = np.zeros_like(meter.read())
 
     def warm_up(self) -> None:
-        """Run small micro-batches, wait for the merges of the first load, and measure the idle Python process."""
+        """Run small micro-batches, wait for the merges of the first load, and measure the idle job."""
         for _ in range(self._rounds(WARM_UP_TASKS)):
             self._publish(self._events, SMALL_EVENTS)
             self._job.await_lag(0)
         self._await_quiet()
         before = self._meter.read()
         time.sleep(IDLE_SECONDS)
-        self._idle[PYTHON] = (self._meter.read() - before)[PYTHON] / IDLE_SECONDS
+        self._idle[[PYTHON, JVM]] = (self._meter.read() - before)[[PYTHON, JVM]] / IDLE_SECONDS
 
     def measure_small_batch(self) -> Seconds:
         """Return the cost of a micro-batch with a few events in each partition."""
@@ -85,7 +89,7 @@ class MeteredJob:
         workload = KeywordLoad(count, sampled=b"none")
         (ids, first), (_, second) = workload.next_columns(), workload.next_columns()
         new, replaced = (
-            self._measure(partial(self._subscribe, dict(zip(map(bytes.decode, ids), bodies, strict=True))), True)
+            self._measure(partial(self._subscribe, dict(zip(map(bytes.decode, ids), bodies, strict=True))), True, 0)
             for bodies in (first, second)
         )
         return new / count, replaced / count
@@ -106,7 +110,10 @@ class MeteredJob:
     def _rounds(self, tasks: int) -> int:
         return min(max(tasks // self._partitions, 3), 15)
 
-    def _measure(self, publish: Callable[[], None], has_later_work: bool = False) -> Seconds:
+    def _measure(
+        self, publish: Callable[[], None], has_later_work: bool = False, polling: float = SUBSCRIPTIONS_SHARE
+    ) -> Seconds:
+        """Return the time of some work without that of an idle job. ``polling`` is the JVM's share that goes on."""
         driver = psutil.Process(self._job.pid)
         members = [driver, *processes.children_of(driver)]
         processes.send(signal.SIGSTOP, members)
@@ -116,10 +123,13 @@ class MeteredJob:
         finally:
             processes.send(signal.SIGCONT, members)
         self._job.await_lag(0)
+        busy = time.monotonic() - began
         time.sleep(SETTLE_SECONDS)
         if has_later_work:
             self._await_quiet()
-        return self._meter.read() - before - self._idle * (time.monotonic() - began)
+        idle = self._idle * (time.monotonic() - began)
+        idle[JVM] -= (1 - polling) * self._idle[JVM] * busy
+        return self._meter.read() - before - idle
 
     def _await_quiet(self) -> None:
         while True:

@@ -22,6 +22,7 @@ from tocsin.stream.base.config.log_format import LogFormat
 from tocsin.stream.base.config.secrets import SPARK_REDACTION, redact, resolve_table
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.archived_classes import archive_options
+from tocsin.stream.base.jvm.compiler_threads import lower_compiler_priority
 from tocsin.stream.base.jvm.environment import COLLECTOR, LOCALE_OPTIONS
 from tocsin.stream.spark import daemon, shims
 from tocsin.stream.spark.cluster import cluster_settings, send_kernels
@@ -93,7 +94,10 @@ class JvmLaunch:
     def _launch(self) -> JavaGateway:
         """Launch the JVM, redirecting its stdout and stderr, which bypass Log4j, to a file."""
         with output_file(self.log).open("ab") as output:
-            return launch(self.conf, output, self._processes.append)
+            gateway = launch(self.conf, output, self._processes.append)
+        for process in self._processes:
+            lower_compiler_priority(process.pid)
+        return gateway
 
 
 @contextmanager
