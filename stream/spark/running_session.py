@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 CHECKPOINT_MANAGER = "spark.sql.streaming.checkpointFileManagerClass"
 
 SESSION_SETTINGS = {
-    # Write checkpoint files by a plain write and rename, without Hadoop's child process and checksum file for each.
+    # Write checkpoint files by a plain write and rename, without a checksum file for each. In a JVM that the job has
+    # launched, a subclass also saves Hadoop's call of chmod.
     # Spark passes a session's settings to Hadoop. Those of the context would also reach S3A, which needs the default.
     "fs.file.impl": "org.apache.hadoop.fs.RawLocalFileSystem",
     "fs.file.impl.disable.cache": "true",

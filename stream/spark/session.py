@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -24,9 +24,10 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.archived_classes import archive_options
 from tocsin.stream.base.jvm.compiler_threads import lower_compiler_priority
 from tocsin.stream.base.jvm.environment import COLLECTOR, LOCALE_OPTIONS
+from tocsin.stream.base.jvm.file_system import FILE_SYSTEM, file_system_jar
 from tocsin.stream.spark import daemon, shims
 from tocsin.stream.spark.cluster import cluster_settings, send_kernels
-from tocsin.stream.spark.connector import missing_jars
+from tocsin.stream.spark.connector import has_jvm, missing_jars
 from tocsin.stream.spark.environment import PYTHON_SETTING, is_local, is_submitted, spark_environment
 from tocsin.stream.spark.gateway import launch
 from tocsin.stream.spark.running_session import JobSession, configure_session, open_session
@@ -69,7 +70,11 @@ class JvmLaunch:
 
     def __init__(self, settings: Settings, is_continuous: bool = False) -> None:
         self.log = log_to_file(settings)
-        self.conf = _configure(settings, self.log, is_continuous)  # in this thread, because it changes the environment
+        # A JVM that runs already may not take the jar, and could then write no checkpoint.
+        jar = None if has_jvm() else file_system_jar()
+        self.session_settings = {} if jar is None else {"spark.hadoop.fs.file.impl": FILE_SYSTEM}
+        # In this thread, because it changes the environment.
+        self.conf = _configure(settings, self.log, is_continuous, [] if jar is None else [jar])
         self._is_used = False
         self._processes: list[subprocess.Popen[bytes]] = []
         thread = ThreadPoolExecutor(1, "jvm-launch")
@@ -170,9 +175,9 @@ def adopt_session(host: SparkSession, settings: Settings, log: LogFunction) -> S
     return session.spark
 
 
-def _configure(settings: Settings, log: Path, is_continuous: bool) -> SparkConf:
+def _configure(settings: Settings, log: Path, is_continuous: bool, own_jars: Sequence[Path] = ()) -> SparkConf:
     """Return the configuration of a new Spark, and give this process the environment that goes with it."""
-    jars = missing_jars(settings)
+    jars = [*missing_jars(settings), *own_jars]
     overrides, submitted = resolve_table("spark", settings.spark), submitted_settings() if is_submitted() else {}
     own = spark_settings(settings, jars, create_scratch(), [*overrides, *submitted])
     if is_continuous:
@@ -195,7 +200,7 @@ def _start(jvm: JvmLaunch) -> SparkSession:
         with shims.keep_signal_handlers():
             context = SparkContext(conf=jvm.conf, gateway=gateway)
             shims.silence_accumulator_server(context)
-            return configure_session(SparkSession(context), dict(jvm.conf.getAll()))
+            return configure_session(SparkSession(context), jvm.session_settings | dict(jvm.conf.getAll()))
     except Exception as error:  # py4j, PySpark and the operating system each raise their own
         ends = "\n".join(f"{file} ends with:\n{_end_of(file)}" for file in (log, output_file(log)))
         details = "see the output of spark-submit" if is_submitted() else f"its log {ends}"

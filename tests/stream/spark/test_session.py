@@ -16,6 +16,7 @@ from confluent_kafka import Producer
 from tests.support.waiting import wait_for
 from tocsin.stream.base.config.log_files import output_file
 from tocsin.stream.base.config.settings import Settings, load_settings
+from tocsin.stream.base.jvm.file_system import FILE_SYSTEM
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.spark import shims
@@ -85,6 +86,9 @@ def test_a_streaming_query_keeps_its_checkpoint_in_plain_files(
     assert sorted(seen) == [str(i) for i in range(10)]
     assert (tmp_path / "checkpoint" / "commits" / "0").is_file()
     assert list(tmp_path.rglob(".*.crc")) == []
+    assert spark.conf.get("fs.file.impl") == FILE_SYSTEM
+    modes = {path.stat().st_mode & 0o777 for path in (tmp_path / "checkpoint" / "commits").iterdir()}
+    assert modes == {0o600}
 
 
 def test_spark_errors_go_to_the_log_file_and_not_the_terminal(spark: SparkSession, read_output) -> None:
