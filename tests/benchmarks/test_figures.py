@@ -6,6 +6,7 @@ from benchmarks.figures import run
 from benchmarks.figures.pages import PAGES, fill_page
 from benchmarks.figures.results import Figures, read_figures
 from benchmarks.figures.tables import format_sections
+from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import VARIABLE
 from benchmarks.support.samples import format_ratio, format_rounded, format_spread, needs_repeat
@@ -16,7 +17,8 @@ STORED = ROOT / "benchmarks" / "results" / "figures.json"
 
 def test_the_pages_have_every_table_of_the_stored_run():
     figures = read_figures(STORED)
-    sections, pages = format_sections(figures), [page.read_text(encoding="utf-8") for page in PAGES]
+    sections = format_sections(figures) | format_scaling(read_scaling(STORED.with_name("scaling.json")))
+    pages = [page.read_text(encoding="utf-8") for page in PAGES]
     assert figures.setting.scale == 1
     assert [fill_page(page, sections) for page in pages] == pages
     assert [name for name, text in sections.items() if text not in "".join(pages)] == []
