@@ -10,7 +10,7 @@ import errno
 import sqlite3
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from itertools import compress
 from operator import not_
 from pathlib import Path
@@ -28,6 +28,7 @@ from tocsin.stream.base.common.arrow_columns import to_list
 from tocsin.stream.kafka.formats.entries import Entry, decode_entry
 from tocsin.stream.state import entry_blocks, entry_rows, status_row
 from tocsin.stream.state.block_format import UNREAD, DamagedBlock
+from tocsin.stream.state.damage import check_columns, is_damage
 from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
 from tocsin.stream.state.entry_columns import Bools, EntryColumns, Int64s, are_later, are_ordinary, decode_ordinary
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE, Digests, EntryRows
@@ -117,7 +118,7 @@ class StateStore:
     def _verify(self) -> tuple[int, Status]:
         """Create the missing tables, and check everything but the blocks. Return the layout and the status."""
         self._db.executescript(SCHEMA)
-        _check_columns(self._db)
+        check_columns(self._db, SCHEMA)
         for table in ("entries", "removals", "runs", "status"):  # quick_check would miss an index that hides a row
             if self._db.execute(f"PRAGMA integrity_check({table})").fetchall() != [("ok",)]:
                 raise sqlite3.DatabaseError(f"the table {table} is damaged")
@@ -175,7 +176,7 @@ class StateStore:
             yield
         except explained as error:
             problem = f"cannot use {self._file} ({error})"
-            if _is_damage(error):
+            if is_damage(error):
                 for suffix in () if self._folder is None else ("", "-journal"):
                     Path(self._file + suffix).unlink(missing_ok=True)
                 raise _Damaged(f"{problem}: the file was deleted; restart the job, which restores it") from error
@@ -394,23 +395,3 @@ def _find_rows(ids: Sequence[bytes], column: pa.Array) -> Int64s:
         return np.zeros(0, np.int64)
     rows: Int64s = pc.index_in(pa.array(ids, column.type), column).to_numpy().astype(np.int64)
     return rows
-
-
-def _check_columns(db: sqlite3.Connection) -> None:
-    """Compare the tables with new ones, because SQLite accepts any text as a type. An earlier layout lacks columns."""
-    query = "SELECT name, type, pk FROM pragma_table_info(?)"
-    with closing(sqlite3.connect(":memory:")) as new:
-        new.executescript(SCHEMA)
-        for table in new.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall():
-            found = db.execute(query, table).fetchall()
-            if found != new.execute(query, table).fetchall()[: len(found)]:
-                raise sqlite3.DatabaseError(f"the definition of the table {table[0]} is damaged")
-
-
-def _is_damage(error: Exception) -> bool:
-    """Return whether an error comes from the content of the file, and not from the disk or a lock."""
-    if type(error) is sqlite3.OperationalError:
-        # A damaged name is a generic error. Bytes that have turned into invalid text give one without a code.
-        return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) == sqlite3.SQLITE_ERROR
-    undecodable = DamagedBlock | msgspec.DecodeError | UnicodeDecodeError
-    return type(error) is sqlite3.DatabaseError or isinstance(error, undecodable)

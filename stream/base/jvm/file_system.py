@@ -16,7 +16,7 @@ def file_system_jar() -> Path | None:
     jar = cached_jar("file-system", source := SOURCE.read_text())
     try:
         if not jar.exists():
-            build_jar(jar, SOURCE.name, source, spark_jars("hadoop-client-api"))
+            build_jar(jar, SOURCE.name, source, spark_jars("hadoop-client-api", "slf4j-api"))
     except TocsinError:
         return None
     return jar
