@@ -10,6 +10,7 @@ Command: ``python -m benchmarks.scaling [--release 0.6.0] [--scale 0.1]``
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -23,7 +24,7 @@ from benchmarks.scaling.report import Cost, Item, Scaling, format_ceilings, form
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE
 from benchmarks.support.releases import RELEASES, check_out
-from benchmarks.support.results import RESULTS, require_folder, write_json
+from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write_json
 from benchmarks.support.timing import processor
 from tocsin._distribution import VERSION
 from tocsin.stream.apps.demo.workload import Workload
@@ -43,6 +44,8 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--release", help="also measure a release from 0.6.0 on, or the import folder of a checkout")
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for all sizes, for a trial")
     options = parser.parse_args(argv)
+    if options.scale != 1 and VARIABLE not in os.environ:
+        parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
     require_folder()
     sources = {"present": PRESENT_SOURCE}
     if (release := options.release) is not None:
@@ -50,7 +53,8 @@ def main(argv: Sequence[str] | None = None) -> None:
     measured = measure(list(sources.values()), options.scale, Console())
     write_json(FILE, measured[0])
     for name, scaling in zip(sources, measured, strict=True):
-        print(f"{name}\n", format_costs(scaling), format_ceilings(scaling), sep="\n")
+        print(f"{name}\n", format_costs(scaling), sep="\n")
+    print(format_ceilings(measured[0]))  # they assume the present code's limit on a micro-batch
 
 
 def measure(sources: Sequence[Path], scale: float, console: Console) -> list[Scaling]:

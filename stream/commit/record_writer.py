@@ -204,7 +204,8 @@ class RecordWriter:
     def _count_partitions(self) -> int:
         """Return the partitions of the notifications topic, or 0 if the brokers do not tell at once.
 
-        The producer learns of added partitions from the same answer, so all records of a key still go to one partition.
+        The producer learns of added partitions from the same answer. If the topic grows during a transaction, that
+        one's records of a key can alternate between the key's old partition and its new one.
         """
         if self._partitions is None:
             self._partitions = 0

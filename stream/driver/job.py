@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import os
-import time
 import warnings
-from contextlib import ExitStack
 
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.base.jvm.archived_classes import archive_file, is_attempt_due
+from tocsin.stream.driver.archiving import archive_classes
 from tocsin.stream.driver.context import READY_FILE, JobContext
 from tocsin.stream.driver.hosts import ProcessHost
-from tocsin.stream.driver.streaming_job import POLL_SECONDS, StreamingJob
-from tocsin.stream.spark.class_archive import archiving
+from tocsin.stream.driver.streaming_job import StreamingJob
 from tocsin.stream.spark.connector import has_jvm
 from tocsin.stream.state.startup.config_checks import check_start
 
@@ -53,21 +50,6 @@ class Job:
         self._context.stop.install_signal_handlers()
         wants_archive = not (self._is_brief or has_jvm())
         job = StreamingJob(self._context)
-        if wants_archive and job.wait_until_ready() and is_attempt_due(archive_file()):
-            self._archive_classes(job)
+        if wants_archive and job.wait_until_ready():
+            archive_classes(job, self._context)
         job.wait()
-
-    def _archive_classes(self, job: StreamingJob) -> None:
-        """Shorten the next start while this job runs. A scheduled run waits for that, or none would ever finish it."""
-        context = self._context
-        context.log("archiving Spark's classes in the background, once, so that later starts are faster")
-        with ExitStack() as stack:
-            try:
-                process = stack.enter_context(archiving())
-            except OSError:  # the archive is optional
-                return
-            while process.poll() is None and not context.stop.is_signalled:
-                job.wait(0)  # raises the job's error
-                if not (job.is_active or context.available_now):
-                    return
-                time.sleep(POLL_SECONDS)

@@ -27,9 +27,8 @@ class CatchUp:
         if batches:
             rate = events / max(seconds, 1e-3)
             self._normal_lag = max(KEEPING_UP_BATCHES * events / batches, KEEPING_UP_SECONDS * rate)
-        elif self._before is None or not self._before[0]:
-            return False  # the first events after a lull
-        return lag > self._normal_lag
+        follows_lull = self._before is None or not self._before[0]  # the first micro-batches are then still small
+        return lag > self._normal_lag and not follows_lull
 
     def seconds(self, lag: int, now: float) -> float | None:
         """Add a sample and return the estimated seconds to catch up: infinity if the lag grows, None if unknown.

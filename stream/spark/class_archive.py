@@ -24,9 +24,10 @@ from tocsin.stream.base.common.watchdog import Watchdog
 from tocsin.stream.base.config.log_files import output_file
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm.archived_classes import archive_file, record_attempt
+from tocsin.stream.base.jvm.java import java_home
 from tocsin.stream.spark.environment import require_spark
 from tocsin.stream.spark.heartbeat import beat, beat_batches
-from tocsin.stream.spark.session import DAEMON_MODULE, spark_session
+from tocsin.stream.spark.session import DAEMON_MODULE, JAVA_OPTIONS, quote_option, spark_session
 from tocsin.stream.spark.shims import gateway_of
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ def make_archive(file: Path) -> None:
     require_spark()
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
-        file.unlink(missing_ok=True)
+        tempfile.TemporaryFile(dir=file.parent).close()
     except OSError as error:
         raise TocsinError(
             f"cannot write {file} ({error.strerror}); Spark works without it, but starts more slowly"
@@ -59,9 +60,11 @@ def make_archive(file: Path) -> None:
         log = Path(folder) / "spark.log"
         printed = output_file(log)
         os.environ["SPARK_SUBMIT_OPTS"] = f"-XX:ArchiveClassesAtExit={fresh}"  # applies to Spark, not its launcher
-        own = f"job.log_file={log}", f"job.checkpoint_dir={folder}", "job.master=local[1]"
-        # The job's daemon would compile kernels, and the environment could name a cluster.
-        spark = spark_session(load_settings(None, [*own, f"spark.{DAEMON_MODULE}=pyspark.daemon"], {}))
+        own = [f"job.log_file={log}", f"job.checkpoint_dir={folder}", "job.master=local[1]"]
+        own.append(f"spark.{DAEMON_MODULE}=pyspark.daemon")  # the job's would compile kernels
+        # The JVM cannot extend the present archive, so it starts from Java's own.
+        base = quote_option(f"-XX:SharedArchiveFile={java_home() / 'lib' / 'server' / 'classes.jsa'}")
+        spark = spark_session(load_settings(None, [*own, f"spark.{JAVA_OPTIONS}={base}"], environ={}))
         java = gateway_of(spark).proc
         _exercise(spark, Path(folder) / "progress")
         spark.stop()
@@ -70,8 +73,11 @@ def make_archive(file: Path) -> None:
             java.wait(SECONDS)
         except subprocess.TimeoutExpired:
             java.kill()
-        if not fresh.exists():
+        if java.wait() or not fresh.exists():
+            fresh.unlink(missing_ok=True)
             raise TocsinError(f"Java did not write {fresh}; it printed:\n{printed.read_text()[-1000:]}")
+    with fresh.open("rb") as written:
+        os.fsync(written.fileno())  # a truncated archive crashes every JVM that uses it
     fresh.rename(file)
 
 
@@ -95,9 +101,9 @@ def archiving() -> Iterator[subprocess.Popen[bytes]]:
         yield process
     finally:
         watchdog.end()
-        if process.poll() is None:
+        with suppress(ProcessLookupError, PermissionError):  # its JVM can outlive it
             os.killpg(process.pid, signal.SIGKILL)
-            process.wait()
+        process.wait()
         unfinished.unlink(missing_ok=True)
         shutil.rmtree(scratch, ignore_errors=True)
 
@@ -113,7 +119,7 @@ def _exercise(spark: SparkSession, checkpoint: Path) -> None:
     query = ticks.writeStream.foreachBatch(lambda frame, _: frame.mapInArrow(beat_batches, "id long").toArrow())
     running = query.option("checkpointLocation", str(checkpoint)).start()
     deadline = time.monotonic() + SECONDS
-    while len(running.recentProgress) < 3 and time.monotonic() < deadline:
+    while running.isActive and len(running.recentProgress) < 3 and time.monotonic() < deadline:
         time.sleep(0.1)
     running.stop()
 
@@ -124,7 +130,9 @@ def main() -> int:
         make_archive(archive_file())
     except Exception as error:  # Py4J's and PySpark's errors have no common base class
         print(f"tocsin: {error}", file=sys.stderr)
-    record_attempt(archive_file())
+        record_attempt(archive_file(), has_succeeded=False)
+    else:
+        record_attempt(archive_file(), has_succeeded=True)
     return 0
 
 

@@ -45,8 +45,11 @@ JARS, JAVA_OPTIONS, DRIVER_MEMORY = "spark.jars", "spark.driver.extraJavaOptions
 DAEMON_MODULE = "spark.python.daemon.module"
 SERIAL_COLLECTOR = "-XX:+UseSerialGC"
 
-QUICK_COMPILER, OPTIMIZING_COMPILER = "-XX:TieredStopAtLevel=1", "-XX:TieredStopAtLevel=4"
+QUICK_COMPILER = "-XX:TieredStopAtLevel=1"
 """For many small micro-batches, the optimizing JIT compiler costs more CPU in the first minutes than it saves."""
+
+OPTIMIZING_COMPILER = "-XX:TieredStopAtLevel=4 -XX:-UseDynamicNumberOfCompilerThreads"
+"""All its threads exist from the start, so that `lower_compiler_priority` finds them."""
 
 _OF_THE_LAUNCHER = (
     *(MASTER, NAME, JARS, JAVA_OPTIONS, DRIVER_MEMORY, "spark.driver.host", "spark.driver.bindAddress"),
@@ -250,7 +253,7 @@ def spark_settings(
         JARS: ",".join(jar.absolute().as_uri() for jar in jars),
         # In local mode the driver is the executor too; the index lives in the page cache, not in this heap.
         DRIVER_MEMORY: "1g",
-        JAVA_OPTIONS: " ".join(map(_quote, _java_options(job.log_format, scratch))),
+        JAVA_OPTIONS: " ".join(map(quote_option, _java_options(job.log_format, scratch))),
         **_socket_settings(socket_folder(scratch if local else None)),
         # Workers fork from a process that has imported the matcher and compiled its kernels.
         DAEMON_MODULE: "tocsin.stream.spark.daemon",
@@ -336,7 +339,7 @@ def _log_variables(log: Path) -> dict[str, str]:
     return {"TOCSIN_JVM_LOG": str(log), "TOCSIN_JVM_LOG_PATTERN": f"{str(log).replace('%', '%%')}.%i"}
 
 
-def _quote(option: str) -> str:
+def quote_option(option: str) -> str:
     """Escape a JVM option for Spark's launcher, which splits at white space and interprets quotes."""
     return re.sub(r"""[\s"'\\]""", r"\\\g<0>", option)
 

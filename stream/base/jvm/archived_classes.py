@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import sys
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -12,6 +13,9 @@ from tocsin.index.segments.storage.cache_folder import cache_folder
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.jvm.java import java_executable
 from tocsin.stream.base.jvm.spark_home import spark_home
+
+RETRY_SECONDS = 86_400
+"""A failed attempt is not repeated for this long, because it would probably fail at each start."""
 
 
 def archive_file() -> Path:
@@ -28,19 +32,27 @@ def archive_options() -> tuple[str, ...]:
     return (f"-XX:SharedArchiveFile={file}",) if os.access(file, os.R_OK) else ()
 
 
-def is_attempt_due(file: Path) -> bool:
-    """Return whether the archive can be written, and has not been attempted with the present Java and Spark."""
+def is_current(file: Path) -> bool:
+    """Return whether the archive was made for the present Java and Spark."""
     with suppress(OSError, TocsinError):
-        file.parent.mkdir(parents=True, exist_ok=True)
-        note = _note_of(file)
-        return os.access(file.parent, os.W_OK) and not (note.exists() and note.read_bytes() == _describe_inputs())
+        return file.exists() and _note_of(file).read_bytes() == _describe_inputs()
     return False
 
 
-def record_attempt(file: Path) -> None:
-    """Note an attempt that has ended. One that has failed would fail at each start, and is not repeated either."""
+def is_attempt_due(file: Path) -> bool:
+    """Return whether the archive is missing or outdated, can be written, and has not failed recently."""
+    with suppress(OSError):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        note = _note_of(file)
+        has_failed = note.exists() and not note.stat().st_size and time.time() < note.stat().st_mtime + RETRY_SECONDS
+        return os.access(file.parent, os.W_OK) and not (has_failed or is_current(file))
+    return False
+
+
+def record_attempt(file: Path, has_succeeded: bool) -> None:
+    """Note what the archive was made for. The note of a failure is empty."""
     with suppress(OSError, TocsinError):
-        _note_of(file).write_bytes(_describe_inputs())
+        _note_of(file).write_bytes(_describe_inputs() if has_succeeded else b"")
 
 
 def _note_of(file: Path) -> Path:

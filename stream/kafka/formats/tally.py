@@ -27,8 +27,8 @@ ID_BYTES = 128
 ById = tuple[bytes, bytes, bytes]
 """The data and the offsets of the ids, and their matches. The numbers are little-endian int64."""
 
-BySegment = dict[str, tuple[bytes, bytes]]
-"""By the name of a segment: distinct ordinals, and their matches. Both are little-endian uint32."""
+BySegment = dict[str, tuple[int, bytes, bytes]]
+"""By the name of a segment: its size, distinct ordinals, and their matches. The last two are little-endian uint32."""
 
 decode_tally = msgspec.msgpack.Decoder(ById | BySegment).decode
 
@@ -125,8 +125,8 @@ class OrdinalTally:
             return None
         encoded, ordinals = {}, keys.astype("<u4")
         for start, stop in pairwise(run_bounds(keys >> 32).tolist()):
-            name = self._snapshot.segments[keys[start] >> 32].entry.segment.name
-            encoded[name] = ordinals[start:stop].data, matches[start:stop].data
+            segment = self._snapshot.segments[keys[start] >> 32].entry.segment
+            encoded[segment.name] = segment.count, ordinals[start:stop].data, matches[start:stop].data
         return msgspec.msgpack.encode(encoded)
 
     def _sum(self) -> None:

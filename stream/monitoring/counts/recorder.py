@@ -10,6 +10,7 @@ from typing import Self
 
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.storage.directory import IndexDirectory
+from tocsin.index.updates.rebuilds.garbage import SUPERSEDED_SECONDS
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.threads import start_thread
@@ -26,6 +27,9 @@ WRITE_SECONDS = 5.0
 
 PAUSE_PER_WORK = 30
 """A pause is at least this many times the processor time of the preceding write, which bounds the cost of counting."""
+
+LONGEST_PAUSE_SECONDS = SUPERSEDED_SECONDS / 2
+"""A write looks ids up in segments that may have been merged away since the last one."""
 
 SWEEP_IDS = 20_000
 """The number of stored ids that are looked up in the index after each write, to find removed subscriptions."""
@@ -83,18 +87,15 @@ class MatchRecorder:
                     by_segment.append(decoded)
                 else:
                     self._tally.add_decoded(decoded, millis)
-            try:
-                self._segments.add(self.index, by_segment, millis)
-            except (TocsinError, OSError) as error:
-                self._report(error)
+            self._segments.add(by_segment, millis)
 
     def write(self, create: bool = False) -> None:
         """Write the collected counts. The database is created if there are any, or if ``create`` is set."""
         with self._lock:
             tally, self._tally = self._tally, MatchTally(DRIVER_IDS)
-            segments, self._segments = self._segments, SegmentCounts(self._segments)
+            segments, self._segments = self._segments, SegmentCounts()
         try:
-            segments.add_to(tally, DRIVER_IDS)
+            errors = segments.add_to(tally, self.index, DRIVER_IDS)
             if (totals := tally.take()) is not None:
                 # Sorted ids visit each page of the database once.
                 self._store.add(sorted(zip(totals.ids, totals.matches.tolist(), totals.millis.tolist(), strict=True)))
@@ -103,19 +104,15 @@ class MatchRecorder:
             if self._matching and not self._closing.is_set():  # before the first event, the index may be incomplete
                 self._sweep()
         except (TocsinError, OSError) as error:
-            self._report(error)
-        else:
-            self._failing = self._failing and totals is None
-
-    def _report(self, error: Exception) -> None:
-        if not self._failing:
-            self._log(f"warning: match counts are not being updated: {error}")
-        self._failing = True
+            errors = [error]
+        if errors and not self._failing:
+            self._log(f"warning: match counts are not being updated: {errors[0]}")
+        self._failing = bool(errors) or (self._failing and totals is None)
 
     def _run(self) -> None:
         self.write(create=True)
         work = 0.0
-        while not self._closing.wait(max(WRITE_SECONDS, PAUSE_PER_WORK * work)):
+        while not self._closing.wait(min(max(WRITE_SECONDS, PAUSE_PER_WORK * work), LONGEST_PAUSE_SECONDS)):
             began = time.thread_time()
             self.write()
             work = time.thread_time() - began

@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.segments.segment import Segment
 from tocsin.index.segments.storage.directory import IndexDirectory
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.kafka.formats.tally import BySegment, MatchTally, sample
 
 MAX_BATCHES = 2**16
@@ -22,9 +22,8 @@ MAX_BATCHES = 2**16
 
 
 class _Counts(NamedTuple):
-    """A segment's ids, and by ordinal the number of matches and the micro-batch of the last one."""
+    """By ordinal, the number of matches and the micro-batch of the last one."""
 
-    ids: ByteRows
     matches: npt.NDArray[np.uint32]
     batch: npt.NDArray[np.uint16]
 
@@ -32,36 +31,38 @@ class _Counts(NamedTuple):
 class SegmentCounts:
     """The counts between two writes. They take up to six bytes for each subscription of a segment with a match."""
 
-    def __init__(self, earlier: SegmentCounts | None = None) -> None:
-        self._opened = {} if earlier is None else {name: counts.ids for name, counts in earlier._counts.items()}
+    def __init__(self) -> None:
         self._counts: dict[str, _Counts] = {}
         self._millis: list[int] = []
 
-    def add(self, index: str | IndexDirectory, tallies: Iterable[BySegment], millis: int) -> None:
-        """Add a micro-batch. Its segments are opened at once, because a merge may remove them before the write.
-
-        Raises
-        ------
-        TocsinError
-            A segment cannot be opened.
-        """
-        parts = defaultdict[str, list[tuple[bytes, bytes]]](list)
+    def add(self, tallies: Iterable[BySegment], millis: int) -> None:
+        """Add the tallies of a micro-batch."""
+        parts = defaultdict[tuple[str, int], list[tuple[bytes, bytes]]](list)
         for tally in tallies:
-            for name, columns in tally.items():
-                parts[name].append(columns)
+            for name, (size, ordinals, matches) in tally.items():
+                parts[name, size].append((ordinals, matches))
         self._millis[MAX_BATCHES - 1 :] = [millis]
-        for name, own in parts.items():
+        for (name, size), own in parts.items():
             if name not in self._counts:
-                ids = self._opened.get(name) or Segment.open(index, name).rows.ids
-                self._counts[name] = _Counts(ids, np.zeros(len(ids), np.uint32), np.zeros(len(ids), np.uint16))
-            ordinals, matches = (np.frombuffer(b"".join(column), "<u4") for column in zip(*own, strict=True))
-            rows = ordinals.astype(np.intp)
-            np.add.at(self._counts[name].matches, rows, matches)
+                self._counts[name] = _Counts(np.zeros(size, np.uint32), np.zeros(size, np.uint16))
+            rows, counts = (np.frombuffer(b"".join(column), "<u4") for column in zip(*own, strict=True))
+            np.add.at(self._counts[name].matches, rows, counts)
             self._counts[name].batch[rows] = len(self._millis) - 1
 
-    def add_to(self, tally: MatchTally, limit: int) -> None:
-        """Add the counts to a tally. Those of a segment are sampled first if it has more than ``limit`` of them."""
-        for ids, all_matches, batch in self._counts.values():
+    def add_to(self, tally: MatchTally, index: str | IndexDirectory, limit: int) -> list[Exception]:
+        """Add the counts to a tally, and return the errors of the segments that cannot be opened.
+
+        A segment that was merged away still exists, during the grace period of garbage collection. The counts of a
+        segment are sampled first if it has more than ``limit`` of them.
+        """
+        errors: list[Exception] = []
+        for name, (all_matches, batch) in self._counts.items():
+            try:
+                ids = Segment.open(index, name).rows.ids
+            except (TocsinError, OSError) as error:
+                errors.append(error)
+                continue
             ordinals = np.flatnonzero(all_matches)
             kept, matches = sample(all_matches[ordinals].astype(np.int64), limit)
             tally.add(ids.take(ordinals[kept]), matches, np.take(self._millis, batch[ordinals[kept]]))
+        return errors

@@ -64,7 +64,7 @@ def logged(samples):
 def test_a_lag_of_one_or_two_micro_batches_gets_no_estimate() -> None:
     steady = [(lag, 5_000, 14) for lag in (300, 722, 690, 350, 1_400)]
     slow = [(lag, 20_000, 1) for lag in (21_000, 39_000, 25_000)]
-    sporadic = [(0, 0, 0), (3, 0, 0), (0, 3, 1), (0, 0, 0), (500, 0, 0)]
+    sporadic = [(0, 0, 0), (3, 0, 0), (0, 3, 1), (0, 0, 0), (500, 0, 0), (0, 500, 1), (722, 10, 1)]
     assert [set(logged(samples)) for samples in (steady, slow, sporadic)] == [{None}] * 3
 
 

@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -18,6 +19,7 @@ from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm import archived_classes
 from tocsin.stream.base.jvm.archived_classes import archive_file, archive_options, is_attempt_due, record_attempt
 from tocsin.stream.base.jvm.java import java_executable
+from tocsin.stream.driver import archiving
 from tocsin.stream.spark import class_archive, session
 from tocsin.stream.spark.session import spark_settings
 
@@ -26,6 +28,14 @@ from tocsin.stream.spark.session import spark_settings
 def environment(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
     return tmp_path
+
+
+@pytest.fixture
+def sleeper(environment, monkeypatch):
+    """Stands for the archiving process, which would replace the archive of the tests' own environment."""
+    (script := environment / "python").write_text('#!/bin/sh\ntouch "$TMPDIR/file"\nsleep 600 &\nwait\n')
+    script.chmod(0o700)
+    monkeypatch.setattr(sys, "executable", str(script))
 
 
 def java_options() -> str:
@@ -62,10 +72,38 @@ def test_an_attempt_is_made_once_for_each_installation_of_java(environment, monk
     (java := environment / "java").touch()
     monkeypatch.setattr(archived_classes, "java_executable", lambda: java)
     assert is_attempt_due(archive_file())
-    record_attempt(archive_file())
+    archive_file().touch()
+    record_attempt(archive_file(), has_succeeded=True)
     assert not is_attempt_due(archive_file())
     os.utime(java, (0, 0))
     assert is_attempt_due(archive_file())
+    record_attempt(archive_file(), has_succeeded=True)
+    archive_file().unlink()
+    assert is_attempt_due(archive_file())
+
+
+def test_a_failed_attempt_is_repeated_after_a_day(environment, monkeypatch):
+    assert is_attempt_due(archive_file())
+    record_attempt(archive_file(), has_succeeded=False)
+    assert not is_attempt_due(archive_file())
+    monkeypatch.setattr(archived_classes, "RETRY_SECONDS", -1)
+    assert is_attempt_due(archive_file())
+
+
+@pytest.mark.parametrize(
+    ("is_scheduled", "is_signalled", "error", "waits"),
+    [(True, False, None, True), (False, False, None, False), (True, True, None, False), (True, False, "lost", False)],
+)
+def test_only_a_scheduled_run_that_has_finished_waits_and_not_for_ever(
+    environment, sleeper, monkeypatch, is_scheduled, is_signalled, error, waits
+):
+    monkeypatch.setattr(archiving, "WAIT_SECONDS", 0.1)
+    monkeypatch.delenv("SPARK_HOME", raising=False)
+    log, stop = [], SimpleNamespace(error=error, is_signalled=is_signalled)
+    context = SimpleNamespace(log=log.append, stop=stop, available_now=is_scheduled)
+    archiving.archive_classes(SimpleNamespace(is_active=False), context)
+    assert [line.split()[0] for line in log] == ["archiving", *["waiting", "Spark's"] * waits]
+    assert is_attempt_due(archive_file()) != waits
 
 
 def test_the_archive_of_a_read_only_installation_is_in_the_cache(environment, monkeypatch):
@@ -74,11 +112,8 @@ def test_the_archive_of_a_read_only_installation_is_in_the_cache(environment, mo
     assert archive_file().is_relative_to(environment / "cache")
 
 
-def test_the_background_process_has_the_lowest_priority_and_ends_with_the_job(environment, monkeypatch):
-    (sleeper := environment / "python").write_text('#!/bin/sh\ntouch "$TMPDIR/file"\nsleep 600 &\nwait\n')
-    sleeper.chmod(0o700)
+def test_the_background_process_has_the_lowest_priority_and_ends_with_the_job(environment, sleeper, monkeypatch):
     (scratch := environment / "scratch").mkdir()
-    monkeypatch.setattr(sys, "executable", str(sleeper))  # the real one would replace this environment's archive
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
     with class_archive.archiving() as process:
         leader = psutil.Process(process.pid)

@@ -137,10 +137,10 @@ def test_records_equal_those_of_the_per_record_encoder(tasks, format_, emit, mon
             tally, segments = MatchTally(), SegmentCounts()
             for decoded in map(decode_tally, rows.values_of(answers, rows.MATCH_COUNTS)):
                 if task.shards == 1:
-                    segments.add(task.index, [decoded], 0)
+                    segments.add([decoded], 0)
                 else:
                     tally.add_decoded(decoded, 0)
-            segments.add_to(tally, 1_000)
+            assert segments.add_to(tally, task.index, 1_000) == []
             ids, matches, _ = tally.take() or ([], [], [])
             assert dict(zip(ids, matches, strict=True)) == counts
 

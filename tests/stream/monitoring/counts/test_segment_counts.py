@@ -74,16 +74,15 @@ def test_an_id_has_the_time_of_its_last_match_in_any_segment(tmp_path, monkeypat
     assert {id_: one.last_match.timestamp() for id_, one in stored(tmp_path).items()} == {"a": 2, "b": 2, "c": 3}
 
 
-def test_a_segment_may_be_collected_before_the_write_and_a_missing_one_stops_nothing(tmp_path):
+def test_a_segment_that_is_gone_loses_only_its_own_counts(tmp_path):
     index, log = tmp_path / "index", []
-    job, old = MatchRecorder(tmp_path, str(index), log.append), publish(index, "ab")
-    publish(index, "ab")
-    job.record([tally := count(old, [0, 0, 0], [1, 1, 0])])
-    IndexDirectory.of(index).segment(old.segments[0].entry.segment.name).unlink()
+    job, replaced = MatchRecorder(tmp_path, str(index), log.append), publish(index, "ab")
+    gone = publish(index, "ab")
+    IndexDirectory.of(index).segment(gone.segments[0].entry.segment.name).unlink()
+    job.record([count(gone, [0], [0]), count(replaced, [0, 0, 0], [1, 1, 0])])
+    job._matching = False  # the sweep needs the whole latest version
     job.write()
-    assert ({id_: one.matches for id_, one in stored(tmp_path).items()}, log) == ({"a": 1, "b": 2}, [])
-    job.write()  # lets go of the segment
-    job.record([tally])
+    assert {id_: one.matches for id_, one in stored(tmp_path).items()} == {"a": 1, "b": 2}
     assert ["match counts are not being updated" in line for line in log] == [True]
 
 
@@ -92,7 +91,7 @@ def test_beyond_its_limit_a_task_keeps_large_counts_and_the_total(tmp_path):
     for part in range(20):
         ordinals = [0] * 1_000 + list(range(1 + 2_000 * part, 2_001 + 2_000 * part))
         tally.add(snapshot, matches_of([0] * len(ordinals), ordinals))
-    [columns] = decode_tally(tally.take_encoded()).values()
+    [(_, *columns)] = decode_tally(tally.take_encoded()).values()
     ordinals, matches = (np.frombuffer(column, "<u4") for column in columns)
     assert (ordinals[0], matches[0]) == (0, 20_000)
     assert 800 < len(ordinals) < 2_400
