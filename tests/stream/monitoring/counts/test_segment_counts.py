@@ -95,5 +95,5 @@ def test_beyond_its_limit_a_task_keeps_large_counts_and_the_total(tmp_path):
     ordinals, matches = (np.frombuffer(column, "<u4") for column in columns)
     assert (ordinals[0], matches[0]) == (0, 20_000)
     assert 800 < len(ordinals) < 2_400
-    assert matches[1:].sum() == pytest.approx(40_000, rel=0.2)
+    assert int(matches[1:].sum()) == pytest.approx(40_000, rel=0.2)
     assert tally.take_encoded() is None
