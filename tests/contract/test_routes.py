@@ -156,6 +156,10 @@ def test_a_predicate_has_the_traits_that_it_declares(kind):
     if traits.reads is not Reads.STRUCTURE:
         assert not depends_on_structure(leaf, true, false)
     if traits.reads is Reads.VALUES and not traits.conditions:
+        if kind is nodes.Compare:  # the double 1e20 is part of an integer once that integer's digits are added
+            leaf = parse_filter("x >= field(y)")
+            true, false = (decode_event(b'{"x": %b, "y": %d}' % (x, 10**20 + 1)) for x in (b"1e20", b"%d" % 10**20))
+            assert leaf_holds(leaf, true)
         more = {name: distinct_values([*true.attributes.get(name, ()), *own]) for name, own in false.attributes.items()}
         assert traits.is_monotone == leaf_holds(leaf, Event(true.attributes | more))
     assert evidence(leaf, true) != evidence(leaf, false)
