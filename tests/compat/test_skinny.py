@@ -1,6 +1,5 @@
-"""``tocsin-skinny`` lacks PySpark, pandas and the registry's client; whatever needs them says how to install them."""
+"""``tocsin-skinny`` is the same package without PySpark and pandas; whatever needs them says how to install them."""
 
-import re
 import subprocess
 import sysconfig
 import tomllib
@@ -14,7 +13,7 @@ from tests.support.installation import ROOT, copy_checkout, install_wheel, run
 from tests.support.stream.command_line import CommandLine
 from tocsin._distribution import VERSION
 
-LEFT_OUT = ("pyspark", "py4j", "pandas", "authlib", "Authlib", "httpx", "joserfc", "cachetools", "avro")
+LEFT_OUT = ("pyspark", "py4j", "pandas")
 REMEDY = "install it with: pip install 'tocsin-skinny[spark]'"
 
 PROGRAM = """
@@ -27,7 +26,7 @@ with tocsin.Client(sys.argv[1], settings={"topics.events": sys.argv[2]}) as clie
 """
 
 
-def test_the_two_projects_differ_only_in_spark_and_the_registry():
+def test_the_two_projects_differ_only_in_spark():
     full, skinny = (tomllib.loads((folder / "pyproject.toml").read_text()) for folder in (ROOT, ROOT / "skinny"))
     assert skinny["build-system"] == full["build-system"]
     assert skinny["tool"]["setuptools"] == full["tool"]["setuptools"]
@@ -35,10 +34,8 @@ def test_the_two_projects_differ_only_in_spark_and_the_registry():
     differing = {name for name in full | skinny if full.get(name) != skinny.get(name)}
     assert differing == {"name", "description", "dependencies", "optional-dependencies"}
     extras = skinny["optional-dependencies"]
-    assert extras["spark"].pop(0) == extras["protobuf"].pop(0) == "tocsin-skinny[registry]"
-    spark, [registry], extras["registry"] = extras.pop("spark"), extras["registry"], []
-    skinny["dependencies"].remove(re.sub(r"\[.*\]", "", registry))
-    assert sorted([*skinny["dependencies"], *spark, registry]) == sorted(full["dependencies"])
+    spark = extras.pop("spark")
+    assert sorted(skinny["dependencies"] + spark) == sorted(full["dependencies"])
     assert [requirement.partition(">")[0] for requirement in spark] == ["pyspark", "pandas"]
     extras["demo"][0] = extras["demo"][0].replace("-skinny", "").replace(",spark", "")
     assert extras == {
@@ -63,13 +60,6 @@ def test_the_matcher_the_client_and_the_command_line_work(environment, broker, t
     assert run(environment / "python", "-c", PROGRAM, line.bootstrap, line.events, cwd=tmp_path) == "['s']\n"
     assert line.records(line.events) == [(None, {"a": 2})]
     assert run(environment / "tocsin", "--version", cwd=tmp_path) == f"tocsin {VERSION}\n"
-
-
-@pytest.mark.slow
-def test_a_schema_registry_says_what_to_install(environment, tmp_path):
-    program = "from tocsin.stream.kafka.formats.registry import RegistryClient; RegistryClient({})"
-    done = subprocess.run([environment / "python", "-c", program], cwd=tmp_path, capture_output=True, text=True)
-    assert done.stderr.endswith("install it on every host with: pip install 'tocsin-skinny[registry]'\n")
 
 
 @pytest.mark.slow

@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Hashable, Mapping
 from typing import Any, TypeVar
 
-from tocsin._distribution import install_command
 from tocsin.schemas.codecs.registry.lookup import MAX_SCHEMA_ID, NOT_FOUND, is_not_found, unavailable_error
 from tocsin.schemas.errors import TocsinError
 
@@ -52,17 +51,11 @@ class RegistryClient:
     Raises
     ------
     TocsinError
-        A property is unknown or has an invalid value, or the client's packages are missing.
+        A property is unknown or has an invalid value.
     """
 
     def __init__(self, properties: Mapping[str, str], topic: str | None = None) -> None:
-        try:
-            from confluent_kafka.schema_registry import SchemaRegistryClient  # slow to import, and few jobs need it
-        except ImportError as error:
-            raise TocsinError(
-                f"a schema registry needs the registry extra ({error}); install it on every host with: "
-                f"{install_command('registry')}"
-            ) from error
+        from confluent_kafka.schema_registry import SchemaRegistryClient  # slow to import, and few jobs need it
 
         given = DEFAULTS | dict(properties)
         try:
