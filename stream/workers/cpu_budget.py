@@ -8,6 +8,8 @@ from collections.abc import Callable
 from time import process_time, thread_time
 from types import FrameType
 
+from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
+
 MIN_ROUND_SECONDS = 0.002
 """Shorter rounds would spend most of their time on setting up, and on loading code into the processor's caches."""
 
@@ -72,8 +74,9 @@ def run_within(seconds: float, work: Callable[[Callable[[], bool]], None]) -> bo
     until = thread_time() + seconds
     signal.signal(signal.SIGVTALRM, _interrupt)  # never restored: a late signal would end the process
     try:
-        signal.setitimer(signal.ITIMER_VIRTUAL, seconds + GRACE_SECONDS, GRACE_SECONDS)
-        _interruptible(work, lambda: thread_time() < until)
+        with no_garbage_collection():  # an interruption would otherwise hit the finalizers of unrelated objects
+            signal.setitimer(signal.ITIMER_VIRTUAL, seconds + GRACE_SECONDS, GRACE_SECONDS)
+            _interruptible(work, lambda: thread_time() < until)
     except _OutOfTime:
         return False
     finally:

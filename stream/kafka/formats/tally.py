@@ -31,6 +31,7 @@ BySegment = dict[str, tuple[int, bytes, bytes]]
 """By the name of a segment: its size, distinct ordinals, and their matches. The last two are little-endian uint32."""
 
 decode_tally = msgspec.msgpack.Decoder(ById | BySegment).decode
+_decode_by_id = msgspec.msgpack.Decoder(ById).decode
 
 
 class Totals(NamedTuple):
@@ -63,7 +64,7 @@ class MatchTally:
 
     def add_encoded(self, encoded: bytes, millis: int) -> None:
         """Add the result of another tally's `take_encoded`."""
-        self.add_decoded(msgspec.msgpack.decode(encoded, type=ById), millis)
+        self.add_decoded(_decode_by_id(encoded), millis)
 
     def add_decoded(self, decoded: ById, millis: int) -> None:
         """Like `add_encoded`, after `decode_tally`."""

@@ -1,5 +1,6 @@
 """Optional work stays within its share of the CPU time, and a step that never ends is interrupted."""
 
+import gc
 import signal
 import sys
 from itertools import count
@@ -88,3 +89,15 @@ def test_the_share_is_used_however_long_a_block_takes(monkeypatch, block):
             clock, spent = clock + seconds, spent + seconds
             budget.spend(seconds, was_too_short=False)
     assert spent > 0.008 * (clock - spent)
+
+
+def test_no_finalizer_of_other_garbage_runs_in_a_round_that_can_be_interrupted():
+    def allocate(_):
+        before = sum(generation["collections"] for generation in gc.get_stats())
+        kept = [[] for _ in range(2 * gc.get_threshold()[0])]
+        collections.append(sum(generation["collections"] for generation in gc.get_stats()) - before)
+        kept.clear()
+
+    collections = []
+    assert run_within(60, allocate)
+    assert collections == [0]
