@@ -29,6 +29,9 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, SUBSCRIPTIONS_PAUSE_MS
 
 TOP = 10
+EVENTS_PER_PARTITION = 4_000
+"""In a large micro-batch. A core matches about so many in the time of one."""
+
 SMALL_EVENTS = 2
 """The events of each partition in a small micro-batch."""
 

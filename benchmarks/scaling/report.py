@@ -9,7 +9,7 @@ from typing import Literal
 import msgspec
 import numpy as np
 
-from benchmarks.scaling.job import TOP, Layout
+from benchmarks.scaling.job import EVENTS_PER_PARTITION, TOP, Layout
 from benchmarks.scaling.meter import ALERTS, JVM, MERGES, PARTS, PYTHON, Seconds
 from benchmarks.support.samples import format_rounded
 from benchmarks.support.tables import format_figures, format_table
@@ -17,6 +17,9 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.queries.batch_size import MIN_EVENTS, next_limit
 
 CORES = (16, 64, 256)
+
+NOISE_SECONDS = 0.05
+"""A micro-batch's time varies by about this much. A ceiling assumes that its notifications have cost no less."""
 
 Item = Literal[
     "micro-batch",
@@ -55,7 +58,12 @@ class Scaling(msgspec.Struct, frozen=True):
     def nearest(self, item: Item, partitions: int, commit: str = "tasks", has_shards: bool = False) -> Seconds:
         """Return the cost of an item in the job whose number of partitions is nearest."""
         costs = self.find(item, commit, has_shards)
-        return np.array(min(costs, key=lambda one: abs(one.layout.partitions - partitions)).seconds)
+        cost = min(costs, key=lambda one: abs(one.layout.partitions - partitions))
+        seconds = np.maximum(cost.seconds, 0)  # a difference of two noisy times can be negative
+        if item == "notification":
+            noise = NOISE_SECONDS / (TOP * EVENTS_PER_PARTITION * cost.layout.partitions)
+            seconds[PYTHON] += max(0, noise - seconds[_IN_TURN].sum())
+        return seconds
 
     def fit_batches(self, has_shards: bool = False) -> tuple[Seconds, Seconds]:
         """Return the fixed cost of a micro-batch, and the cost of each of its partitions."""
@@ -120,7 +128,7 @@ def event_ceiling(scaling: Scaling, layout: Layout) -> tuple[float, str]:
     fixed, partition = (seconds[_IN_TURN].sum() for seconds in scaling.fit_batches(has_shards))
     event = TOP * scaling.nearest("notification", layout.partitions, layout.commit, has_shards)[_IN_TURN].sum()
     tasks, events = layout.partitions * (layout.shards + has_shards), MIN_EVENTS
-    fixed, event = fixed + partition * layout.partitions, max(event, 0.0)
+    fixed += partition * layout.partitions
     for _ in range(100):  # the job's limit on a micro-batch settles
         events = next_limit(events, fixed + events * event, tasks)
     return events / (fixed + events * event), "partitions" if fixed > events * event else "notifications"

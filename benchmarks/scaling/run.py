@@ -19,14 +19,13 @@ from rich.console import Console
 
 from benchmarks.harness.flights import flights
 from benchmarks.scale import driver_cost
-from benchmarks.scaling.job import Layout, metered_job
+from benchmarks.scaling.job import EVENTS_PER_PARTITION, Layout, metered_job
 from benchmarks.scaling.report import Cost, Item, Scaling, format_ceilings, format_costs
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE
 from benchmarks.support.releases import RELEASES, check_out
 from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write_json
 from benchmarks.support.timing import processor
-from tocsin._distribution import VERSION
 from tocsin.stream.apps.demo.workload import Workload
 
 FILE = RESULTS / "scaling.json"
@@ -34,8 +33,8 @@ FILE = RESULTS / "scaling.json"
 LAYOUTS = (Layout(4), Layout(16), Layout(64), Layout(16, "driver"), Layout(4, shards=4))
 
 SUBSCRIPTIONS, IMPORTED = 100_000, 120_000
-EVENTS_PER_PARTITION, EVENTS, ALERTING_EVENTS = 4_000, 128_000, 32_000
-"""A core matches about the first number in the time of a micro-batch. The others are per job."""
+EVENTS, ALERTING_EVENTS = 128_000, 32_000
+"""The events of a job's large micro-batches, unless it has so many partitions that one takes more."""
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -59,7 +58,7 @@ def main(argv: Sequence[str] | None = None) -> None:
 
 def measure(sources: Sequence[Path], scale: float, console: Console) -> list[Scaling]:
     """Measure the versions in these import folders. They take turns, because a machine's speed drifts."""
-    machine = f"{psutil.cpu_count()} cores ({processor()}) with Tocsin {VERSION}"
+    machine = f"{psutil.cpu_count()} cores ({processor()})"
     workload, measured = flights(round(SUBSCRIPTIONS * scale), console), [Scaling(machine, []) for _ in sources]
     for layout in LAYOUTS:
         for source, scaling in zip(sources, measured, strict=True):
