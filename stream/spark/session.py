@@ -63,7 +63,7 @@ LOG = get_logger("tocsin.spark")
 class JvmLaunch:
     """Launches Spark's JVM in the background. Until `spark_session` uses it, it has no Spark context.
 
-    The JVM of a job that ``is_continuous`` is slower in its first minutes, and faster from then on.
+    The JVM of a job that ``is_continuous`` uses the optimizing compiler, and is slower in its first minutes.
 
     Raises
     ------
