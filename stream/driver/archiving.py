@@ -7,6 +7,7 @@ import subprocess
 import time
 from contextlib import suppress
 
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.jvm.archived_classes import archive_file, is_attempt_due, is_current, record_attempt
 from tocsin.stream.base.jvm.spark_home import spark_home
 from tocsin.stream.driver.context import JobContext
@@ -20,8 +21,7 @@ WAIT_SECONDS = 120.0
 def archive_classes(job: StreamingJob, context: JobContext) -> None:
     """Make the archive if it is due, while a job that is ready runs. The job's end or error is left to the caller."""
     file = archive_file()
-    # The archive would be of pip's jars, and so of no use with a cluster's.
-    if spark_home(os.environ.get("SPARK_HOME")) != spark_home() or not is_attempt_due(file):
+    if not (_uses_own_jars() and is_attempt_due(file)):
         return
     context.log("archiving Spark's classes in the background, once, so that later starts are faster")
     with suppress(OSError), class_archive.archiving() as process:
@@ -32,6 +32,14 @@ def archive_classes(job: StreamingJob, context: JobContext) -> None:
     if not is_current(file):
         record_attempt(file, has_succeeded=False)
         context.log(f"Spark's classes were not archived, so starts stay slower; try python -m {class_archive.__name__}")
+
+
+def _uses_own_jars() -> bool:
+    """The archive would be of PySpark's own jars, and so of no use with a cluster's."""
+    try:
+        return spark_home(os.environ.get("SPARK_HOME")) == spark_home()
+    except TocsinError:  # only SPARK_HOME has jars
+        return False
 
 
 def _await_after_scheduled_run(process: subprocess.Popen[bytes], context: JobContext) -> bool:

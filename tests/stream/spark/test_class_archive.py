@@ -16,7 +16,7 @@ import pytest
 from benchmarks.support.processes import living
 from tests.support.waiting import wait_for
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.base.jvm import archived_classes
+from tocsin.stream.base.jvm import archived_classes, spark_home
 from tocsin.stream.base.jvm.archived_classes import archive_file, archive_options, is_attempt_due, record_attempt
 from tocsin.stream.base.jvm.java import java_executable
 from tocsin.stream.driver import archiving
@@ -104,6 +104,14 @@ def test_only_a_scheduled_run_that_has_finished_waits_and_not_for_ever(
     archiving.archive_classes(SimpleNamespace(is_active=False), context)
     assert [line.split()[0] for line in log] == ["archiving", *["waiting", "Spark's"] * waits]
     assert is_attempt_due(archive_file()) != waits
+
+
+def test_a_job_whose_pyspark_has_no_jars_of_its_own_goes_on_without_an_archive(environment, sleeper, monkeypatch):
+    monkeypatch.setenv("SPARK_HOME", str(spark_home.spark_home()))
+    monkeypatch.setattr(spark_home, "_candidates", lambda inherited: [Path(inherited)] if inherited else [])
+    log = []
+    archiving.archive_classes(SimpleNamespace(is_active=False), SimpleNamespace(log=log.append))
+    assert log == []
 
 
 def test_the_archive_of_a_read_only_installation_is_in_the_cache(environment, monkeypatch):
