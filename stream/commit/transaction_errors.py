@@ -22,6 +22,9 @@ TOO_LARGE = (
 
 _TIMEOUTS = (KafkaError._TIMED_OUT, KafkaError._MSG_TIMED_OUT, KafkaError.CONCURRENT_TRANSACTIONS)
 
+_MAYBE_DENIED = (KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError._STATE, KafkaError._INCONSISTENT)
+"""A missing permission on a topic gives one of these, depending on when the producer learns of it."""
+
 EXPLAIN_SECONDS = 5.0
 
 
@@ -97,7 +100,7 @@ def _blockage(settings: Settings) -> str:
 
 def _denied(settings: Settings, name: str, error: KafkaError) -> TocsinError | None:
     """Return the error for a missing ACL if that caused ``error``, otherwise None."""
-    if error.code() in (KafkaError._STATE, KafkaError.TOPIC_AUTHORIZATION_FAILED):
+    if error.code() in _MAYBE_DENIED:
         # For a rejected record the producer reports only that the transaction failed, so check the ACLs.
         try:
             with clients.BrokerMetadata(settings) as ends:

@@ -35,6 +35,7 @@ from tocsin.stream.base.common.stop import StopRequest
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.commit.transaction_errors import transaction_error
 from tocsin.stream.driver.standby.warm_spark import rehearse
 from tocsin.stream.kafka import acls as rights
 from tocsin.stream.kafka import clients
@@ -380,6 +381,15 @@ def test_a_job_whose_driver_commits_works_with_an_encrypted_key_until_an_acl_is_
         client.publish([{"a": 1}])
         assert job.process.wait(90) == 1, job.process.tail()
         assert f"access to the topic {topics.notifications}: missing Write permission" in job.process.tail(1)
+
+
+@pytest.mark.parametrize("code", ["TOPIC_AUTHORIZATION_FAILED", "_STATE", "_INCONSISTENT"])
+def test_a_revoked_acl_is_named_however_the_producer_reports_it(secured, topics, code):
+    secured.allow(CERTIFIED, _needed(topics))
+    secured.revoke(CERTIFIED, topic(topics.notifications, AclOperation.WRITE)[0])
+    settings = _settings(topics, secured.mutual, **_certificate(secured))
+    error = transaction_error(settings, f"{topics.prefix}-events", KafkaError(getattr(KafkaError, code)), 0.0)
+    assert f"access to the topic {topics.notifications}: missing Write permission" in str(error)
 
 
 def test_spark_reads_with_its_own_stores_beside_pem_files(
