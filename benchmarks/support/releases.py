@@ -14,10 +14,22 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings
 
 ROOT = Path(__file__).parents[2]
-BASELINE = "e1fd72c"
+
+RELEASED_COMMITS = {
+    "e1fd72c": "0.1.0",
+    "bb0707c": "0.1.0",
+    "c7a8527": "0.2.0",
+    "7dcec07a": "0.3.0",
+    "f96f0818": "0.4.0",
+    "fbbf0718": "0.5.0",
+    "61d05308": "0.6.0",
+}
+"""Every released commit and its version, oldest first. The tests of compatibility and of upgrades cover them all."""
+
+BASELINE = next(iter(RELEASED_COMMITS))
 """The release that the benchmarks compare with."""
 
-RELEASES = {"0.2.0": "c7a8527", "0.3.0": "7dcec07a", "0.4.0": "f96f0818", "0.5.0": "fbbf0718", "0.6.0": "61d05308"}
+RELEASES = {version: commit for commit, version in RELEASED_COMMITS.items() if version != "0.1.0"}
 """The commits of the releases that ``make compare`` can run, oldest first."""
 
 SOURCE_FOLDERS = ("schemas", "index", "stream", "src")

@@ -11,6 +11,7 @@ from typing import get_origin
 import pytest
 
 import tocsin
+from benchmarks.support.releases import RELEASED_COMMITS
 from tests.compat import surface
 from tocsin._compat.finder import MODULES, PACKAGES
 from tocsin._compat.moved import MOVED
@@ -20,8 +21,7 @@ pytestmark = pytest.mark.core
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
-RELEASES = ("e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818", "fbbf0718", "61d05308")
-RELEASED = [line for commit in RELEASES for line in (HERE / f"{commit}.txt").read_text().splitlines()]
+RELEASED = [line for commit in RELEASED_COMMITS for line in (HERE / f"{commit}.txt").read_text().splitlines()]
 
 NEW_DEFAULTS = {"setting job.max_events_per_batch 20000": "setting job.max_events_per_batch None"}
 """Defaults that CHANGELOG.md lists as changed. The old value is still accepted, with its old meaning."""

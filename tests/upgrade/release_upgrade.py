@@ -11,20 +11,19 @@ import time
 
 import pytest
 
-from benchmarks.support.releases import check_out, job_command
+from benchmarks.support.releases import RELEASED_COMMITS, check_out, job_command
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tests.support.waiting import wait_for
 
-RELEASES = ["e1fd72c", "bb0707c", "c7a8527", "7dcec07a", "f96f0818", "fbbf0718", "61d05308"]
 WITHOUT_STATE_TOPIC = {"e1fd72c"}
-WITH_ALERTS = RELEASES[2:]
+WITH_ALERTS = list(RELEASED_COMMITS)[2:]
 LATE_EVENTS_END_RUNS = {"c7a8527"}
 JOB = {"top": 10, "max_events_per_batch": 150}
 HOSTS = 5
 
 
-@pytest.fixture(scope="module", params=RELEASES)
+@pytest.fixture(scope="module", params=list(RELEASED_COMMITS))
 def commit_id(request):
     return request.param
 
