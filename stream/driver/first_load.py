@@ -19,7 +19,12 @@ TRANSACTION_SECONDS = 60.0
 
 
 def await_load(
-    progress: IndexProgress, end: Offsets, queries: RunningQueries, stop: StopRequest, tell: LogFunction
+    progress: IndexProgress,
+    end: Offsets,
+    queries: RunningQueries,
+    stop: StopRequest,
+    tell: LogFunction,
+    awake: Thread | None = None,
 ) -> None:
     """Wait until every record that was on the subscriptions topic at startup is indexed.
 
@@ -35,6 +40,8 @@ def await_load(
         The job's stop request.
     tell
         Logs the progress once per second.
+    awake
+        The thread that starts the workers.
 
     Raises
     ------
@@ -52,7 +59,10 @@ def await_load(
         rate = (total - left) / (monotonic() - began)
         speed = f", {rate:,.0f} per second" if rate else ""
         summary = f"loading subscriptions, {format_count(left, 'record')} to go{speed}"
-        tell(f"{summary}; {activity}" if (activity := progress.activity) else summary)
+        activity = progress.activity
+        if not (activity or rate) and awake is not None and awake.is_alive():
+            activity = "waiting for Spark to start the query and its Python workers"
+        tell(f"{summary}; {activity}" if activity else summary)
 
 
 def await_workers(awake: Thread, queries: RunningQueries, stop: StopRequest) -> None:
