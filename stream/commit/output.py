@@ -1,27 +1,30 @@
 """Writes a micro-batch's notifications, dead letters and source offsets in one Kafka transaction.
 
-For a micro-batch that ends at offsets E:
+At startup, the producer calls ``init_transactions`` with the query's transactional id. Kafka fences earlier producers
+with that id and resolves their open transaction. Only then are the group's committed offsets C read. A group without
+offsets first commits those at which the query starts.
 
-1. At startup, call ``init_transactions`` with the query's transactional id. Kafka fences earlier producers with that id
-   and resolves their open transaction. Only then read the group's committed offsets C. A group without offsets first
-   commits the offsets at which the query starts.
-2. Compute the micro-batch's rows. Nothing is visible yet.
-3. If C covers E, the micro-batch has no new records: skip it.
-4. Call ``begin_transaction`` and produce the notifications and dead letters in order.
-5. Call ``send_offsets_to_transaction`` with E, or with C in partitions where that is higher.
-6. Call ``commit_transaction``. Records and offsets become visible together or not at all.
-7. Spark records the micro-batch as complete.
+The steps are those of "A micro-batch of events" in ``docs/protocol.md``. The other queries share step 5.
 
-A large micro-batch repeats steps 4 to 6 for parts that hold whole events, each with the offsets it has reached (see
+1. Spark records the micro-batch's end offsets E.
+2. If C covers E, the micro-batch has no new records: go to step 6.
+3. Pin an index version.
+4. Compute the micro-batch's rows in a pass. Nothing is visible yet.
+5. a. Call ``begin_transaction`` and produce the notifications and dead letters in order.
+   b. Call ``send_offsets_to_transaction`` with E, or with C in partitions where that is higher.
+   c. Call ``commit_transaction``. Records and offsets become visible together or not at all.
+6. Spark records the micro-batch as complete.
+
+A large micro-batch repeats step 5 for parts that hold whole events, each with the offsets it has reached (see
 `tocsin.stream.kafka.formats.transaction_parts`). A replay resumes after the last committed part. A part that the
 brokers do not acknowledge in time is aborted, and repeated with fewer events; see `tocsin.stream.commit.budget`.
 
-After a crash before step 7, the next start discards the checkpoint and plans a new micro-batch from C. If step 6 was
-not reached, step 1 has aborted the open transaction, and its records are replayed. Otherwise C is past them. Either way
-a ``read_committed`` consumer sees each notification exactly once. ``docs/protocol.md`` describes the full protocol.
+After a crash before step 6, the next start discards the checkpoint and plans a new micro-batch from C. If step 5c was
+not reached, that start has aborted the open transaction, and its records are replayed. Otherwise C is past them. Either
+way a ``read_committed`` consumer sees each notification exactly once.
 
-Step 1 is not repeated after a fencing error, because the job would then fence its successor. It is repeated if an abort
-fails or a transaction times out under a quota, provided that the run token is unchanged; see
+``init_transactions`` is not repeated after a fencing error, because the job would then fence its successor. It is
+repeated if an abort fails or a transaction times out under a quota, provided that the run token is unchanged; see
 `tocsin.stream.commit.run_claim`.
 
 With ``job.commit``, the tasks can commit the events instead; see `tocsin.stream.commit.task_output`.
@@ -177,7 +180,7 @@ class TransactionalOutput(TransactionalProducer):
         self._is_delegated = False
 
     def covers(self, end: Offsets) -> bool:
-        """Return whether a batch that ends at ``end`` has been committed already (step 3)."""
+        """Return whether a batch that ends at ``end`` has been committed already (step 2)."""
         return covers(self.committed, end)
 
     def describe_delays(self) -> list[str]:
@@ -200,7 +203,7 @@ class TransactionalOutput(TransactionalProducer):
         self._record_commit(offsets)
 
     def commit(self, batches: Batches, end: Offsets, refine: Callable[[], Batches] | None = None) -> CommitResult:
-        """Commit the rows and the offsets ``end`` (steps 4 to 6), in several transactions if there are very many rows.
+        """Commit the rows and the offsets ``end`` (step 5), in several transactions if there are very many rows.
 
         ``refine`` returns the rows after the `committed` offsets again, with the ``boundary_events`` of the `budget`.
         It is called if the rows between two commit boundaries are too many for the brokers.
@@ -312,11 +315,11 @@ class TransactionalOutput(TransactionalProducer):
 
         def fill() -> None:
             nonlocal batches
-            self._writer.write_batches(batches := parts.batches(self.budget.limit))
-            self._add_offsets(parts.offsets, parts.size)
+            self._writer.write_batches(batches := parts.batches(self.budget.limit))  # step 5a
+            self._add_offsets(parts.offsets, parts.size)  # step 5b
 
         with self._busy:
-            if not self._transact(fill, is_last, demand):
+            if not self._transact(fill, is_last, demand):  # ends with step 5c
                 deque(batches, 0)  # a full queue can end the attempt before the end of the part is known
                 events = max(1, distance(self.committed, parts.offsets))
                 self.budget.record_timeout(parts.size, events, parts.is_divisible, spacing)
