@@ -68,8 +68,9 @@ PYTEST = $(BIN)/pytest -n $(WORKERS) --no-loadscope-reorder -rfEs
 help:
 	@sed -En 's/^## ?//p' Makefile
 
+# Two weeks of flights are enough for each alert policy to fire.
 demo: java $(VENV)/.has-demo
-	@$(BIN)/tocsin demo $(ARGS)
+	@$(BIN)/tocsin demo --events 12000 $(ARGS)
 
 console: java $(VENV)/.has-demo
 	@$(BIN)/tocsin demo --serve $(ARGS)

@@ -39,8 +39,10 @@ TOP = 5
 RATE = 1000.0
 """Events per second. Two cores sustain this while running the broker, the job and this client."""
 
-WARM_SECONDS = 15
-"""Length of the JVM's JIT warm-up. Latency is reported both with and without this period."""
+WARM_SECONDS = 5
+"""The first micro-batches start the alert stage and open the index. Latency is reported with and without them."""
+
+LATENCY_NOTE = "latency is from publishing to consuming, with a new job, its broker and this client on one machine"
 
 CHECKED = 200
 SHOWN = 5
@@ -235,6 +237,7 @@ class _Demo:
         console.print(alerts_table(rarest_alerts(traffic.answers, load.written), load.flights))
         console.print(alerts.policies_table(traffic.alerts))
         console.print(figures_table(self._figures(load, traffic, len(wrong)) | alert_figures))
+        self.display.say(LATENCY_NOTE)
         for difference in wrong[:SHOWN]:
             self.display.say(describe(difference, load.keys[difference.event]))
         for line in wrong_alerts[:SHOWN]:
