@@ -11,7 +11,6 @@ from numba import types
 from numba.extending import intrinsic, overload
 
 from tocsin.index.primitives.jit.instructions import address
-from tocsin.index.primitives.jit.kernel import inlined
 
 LINE = 16
 """int32 elements per cache line."""
@@ -19,13 +18,6 @@ LINE = 16
 
 def prefetch(array, row):  # type: ignore[no-untyped-def]
     """Prefetch the start of ``array[row]``. The index must not be negative, but may be past the end."""
-
-
-@inlined
-def prefetch_mask(lanes, masks, row):  # type: ignore[no-untyped-def]
-    """Prefetch every cache line of one row of ``masks`` (uint64 [rows, W])."""
-    for word in range(0, len(lanes), LINE // 2):
-        prefetch(masks[row], word)  # type: ignore[no-untyped-call]
 
 
 @overload(prefetch)
