@@ -152,7 +152,7 @@ def _by_subscription(found: MergedMatches) -> _EngineMatches:
 
 def _compare_alive(snapshot: Snapshot, found: MergedMatches, places: Addresses, report: VerificationReport) -> None:
     dead = ~np.isin(_keys(found.segment, found.subscription), _keys(places[:, 0], places[:, 1]))
-    rows = _select(found, dead)
+    rows = found.take(np.flatnonzero(dead))
     for event, id_, score in zip(rows.event.tolist(), snapshot.ids(rows), rows.score.tolist(), strict=True):
         report.add(Difference(event, id_.decode(), None, score))
 
@@ -172,12 +172,6 @@ def matches_of_event(found: MergedMatches, event: int) -> MergedMatches:
     """Return one event's matches without copying."""
     start, stop = np.searchsorted(found.event, np.array([event, event + 1], found.event.dtype)).tolist()
     return found.part(start, stop)
-
-
-def _select(found: MergedMatches, rows: npt.NDArray[np.bool_]) -> MergedMatches:
-    return MergedMatches(
-        found.event[rows], found.segment[rows], found.subscription[rows], found.score[rows], found.rank[rows]
-    )
 
 
 def _ranked(snapshot: Snapshot, rows: MergedMatches) -> list[Match]:
