@@ -120,7 +120,7 @@ def preview(
 
 
 def draw_sample(
-    file: str | None, settings: Settings, size: int, records: str | None = None, readers: Readers = ()
+    file: str | None, settings: Settings, size: int, records: str | None = None, readers: Readers = (), seed: int = 0
 ) -> Sample:
     """Return a random sample of a file's events, or the latest events of the topic. Fail if there are none."""
     from tocsin.stream.apps.cli.support.sample import report_skipped, sample_of_file, sample_of_topic
@@ -128,7 +128,7 @@ def draw_sample(
     if file is None:
         sample = sample_of_topic(settings, size)
     else:
-        sample = sample_of_file(file, settings, size, 0, records, readers)
+        sample = sample_of_file(file, settings, size, seed, records, readers)
     report_skipped(sample, settings)
     if not sample.events:
         raise TocsinError("there are no events to match; pass a file of events, or publish some")

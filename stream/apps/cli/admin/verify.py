@@ -8,7 +8,7 @@ from urllib.parse import unquote
 
 import typer
 
-from tocsin.schemas.errors import TocsinError
+from tocsin.stream.apps.cli.admin.preview import draw_sample
 from tocsin.stream.apps.cli.support.open_index import IndexOption, VersionOption, open_snapshot, resolve_version
 from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from tocsin.index.tools.verify import Difference, VerificationReport
     from tocsin.stream.apps.cli.support.sample import Sample
     from tocsin.stream.apps.preview.rematch import Position
-    from tocsin.stream.base.config.settings import Settings
 
 SHOWN_DIFFERENCES = 5
 SHOWN_BYTES = 300
@@ -92,7 +91,7 @@ def verify(
         chosen, report = rematch_probe(settings, snapshot, topic, probe_seed, _parse_id(id_))
     elif position is None:
         settings, snapshot = open_snapshot(context, index, version, config, overrides)
-        chosen = _choose_events(settings, events_file, sample, seed, records)
+        chosen = draw_sample(events_file, settings, sample, records, seed=seed)
         report = compare_with_oracle(snapshot, chosen.events, seed, seconds)
     else:
         from tocsin.stream.apps.preview.rematch import rematch
@@ -141,19 +140,6 @@ def _open_or_latest(directory: str, version: int | None, latest: int) -> Snapsho
         print_warning(f"version {version} of the index has been removed; using the latest, which may not differ")
         version = None
     return open_version(directory, version, whole=True)
-
-
-def _choose_events(settings: Settings, events_file: str | None, sample: int, seed: int, records: str | None) -> Sample:
-    from tocsin.stream.apps.cli.support.sample import report_skipped, sample_of_file, sample_of_topic
-
-    if events_file is None:
-        chosen = sample_of_topic(settings, sample)
-    else:
-        chosen = sample_of_file(events_file, settings, sample, seed, records)
-    report_skipped(chosen, settings)
-    if not chosen.events:
-        raise TocsinError("there are no events to match; pass a file of events, or publish some")
-    return chosen
 
 
 def _print_report(snapshot: Snapshot, chosen: Sample, report: VerificationReport) -> None:
