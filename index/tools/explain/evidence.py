@@ -9,10 +9,10 @@ import msgspec
 
 from tocsin.index.tools.explain.hints import find_hint
 from tocsin.index.tools.explain.mixed_elements import Mixture
+from tocsin.index.tools.explain.units import values_of
 from tocsin.index.tools.explain.wrong_types import wrong_type
 from tocsin.schemas.expression import (
     AtLeast,
-    Attribute,
     Cidr,
     Compare,
     Contains,
@@ -49,7 +49,7 @@ from tocsin.schemas.functions.geo import Point, distance, points_at
 from tocsin.schemas.functions.proximity import smallest_gap
 from tocsin.schemas.functions.structure import element_events, fields_at, items_of
 from tocsin.schemas.records import Event
-from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_terms, leaf_values
+from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_terms
 from tocsin.schemas.semantics.reference.oracle_keywords import keyword_names, text_words
 from tocsin.schemas.semantics.reference.oracle_leaves import expression_holds, related_values
 from tocsin.schemas.values import Value, value_key
@@ -106,7 +106,7 @@ def _of_record(leaf: RecordLeaf, event: Event) -> Evidence:
     if isinstance(leaf, AtLeast):
         true = [format_tree(arg) for arg in leaf.args if expression_holds(arg, event)]
         return Evidence((), found=f"{len(true)} of {len(leaf.args)} true" + f": {_listed(true)}" * bool(true))
-    values = _values(event, leaf.attribute)
+    values = values_of(event, leaf.attribute)
     match leaf:
         case Element(attribute, where):
             elements = element_events(event, attribute)
@@ -122,7 +122,7 @@ def _of_record(leaf: RecordLeaf, event: Event) -> Evidence:
             ]
             return Evidence(values, found=_has([*dict.fromkeys(shown), *map(format_value, values)]))
         case Compare(_, relation, other):
-            others = _values(event, other)
+            others = values_of(event, other)
             related = tuple(related_values(values, relation, others))
             sides = (_has(list(map(format_value, side))) for side in (values, others))
             return Evidence(values, related, found=f"{next(sides)}; {format_attribute(other)} {next(sides)}")
@@ -130,7 +130,7 @@ def _of_record(leaf: RecordLeaf, event: Event) -> Evidence:
             left, right = (_describe_fields(fields_at(event.document(), path)) for path in (name, other))
             return Evidence(values, found=f"{left}; {format_attribute(other)} {right}")
         case Near():
-            return _of_near(leaf, _values(event, Analysis.of(leaf).source))
+            return _of_near(leaf, values_of(event, Analysis.of(leaf).source))
         case GeoDistance() | GeoBox():
             points = points_at(event.document(), leaf.attribute, leaf.lon_attribute)
             return Evidence(values, found=_has([_describe_point(leaf, point) for point in points]))
@@ -165,7 +165,7 @@ def _listed(items: Sequence[str]) -> str:
 
 
 def _of_values(leaf: ValueLeaf, event: Event) -> Evidence:
-    values = _values(event, leaf.attribute)
+    values = values_of(event, leaf.attribute)
     match leaf:
         case Keywords():
             return _of_keywords(leaf, event)
@@ -201,14 +201,10 @@ def _of_values(leaf: ValueLeaf, event: Event) -> Evidence:
 
 
 def _of_keywords(leaf: Keywords, event: Event) -> Evidence:
-    texts = (value for value in _values(event, Analysis.of(leaf).source) if isinstance(value, str))
+    texts = (value for value in values_of(event, Analysis.of(leaf).source) if isinstance(value, str))
     found = tuple(dict.fromkeys(word for text in texts for word in text_words(leaf, text)))
     met = tuple(value for value, _, _ in leaf_terms(leaf, event))
     return Evidence(found, met, missing=() if leaf.all is None else _others(keyword_names(leaf), met))
-
-
-def _values(event: Event, attribute: Attribute) -> tuple[Value, ...]:
-    return tuple(value for value, _ in leaf_values(event, attribute))
 
 
 def _among(values: Sequence[Value], listed: Sequence[Value]) -> tuple[Value, ...]:

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
+from tocsin.index.tools.explain.units import values_of
 from tocsin.schemas.expression import Attribute, Compare, Derive, Leaf, Range
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_tree, format_value
 from tocsin.schemas.functions.arithmetic import nearest, round_half_away
@@ -17,7 +18,7 @@ from tocsin.schemas.functions.numerals import as_written
 from tocsin.schemas.functions.pairs import MAX_PAIRS, is_operand
 from tocsin.schemas.predicates import inputs_of
 from tocsin.schemas.records import Event
-from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_values
+from tocsin.schemas.semantics.reference.oracle import leaf_holds
 from tocsin.schemas.validation.common import MAX_DERIVE_DEPTH
 from tocsin.schemas.values import INT64_MAX, Value
 
@@ -46,7 +47,7 @@ def describe_rounding(leaf: Leaf, event: Event) -> str | None:
     inputs = inputs_of(leaf)
     if not any(map(_is_arithmetic, inputs.values())):
         return None
-    binary = {field: _values(event, attribute) for field, attribute in inputs.items()}
+    binary = {field: values_of(event, attribute) for field, attribute in inputs.items()}
     try:
         decimal = binary | {
             field: tuple(dict.fromkeys(map(nearest, _exact_values(event, attribute))))
@@ -82,7 +83,7 @@ def _remedy(leaf: Leaf, event: Event, decimal: dict[str, tuple[Value, ...]], wan
         if max(map(_depth, form.values())) <= MAX_DERIVE_DEPTH
         and leaf_holds(msgspec.structs.replace(leaf, **form), event) == wanted
     }
-    exact = (places for places, form in working.items() if all(_values(event, form[f]) == decimal[f] for f in form))
+    exact = (places for places, form in working.items() if all(values_of(event, form[f]) == decimal[f] for f in form))
     if (places := next(exact, next(iter(working), None))) is None:
         return "send whole units, such as cents, whose arithmetic is exact"
     proposal = format_tree(msgspec.structs.replace(leaf, **working[places]))
@@ -92,7 +93,7 @@ def _remedy(leaf: Leaf, event: Event, decimal: dict[str, tuple[Value, ...]], wan
 def _exact_values(event: Event, attribute: Attribute) -> list[Fraction]:
     """Compute an attribute from its numbers as they were written."""
     if not isinstance(attribute, Derive) or not _is_arithmetic(attribute):
-        numbers: list[Any] = [value for value in _values(event, attribute) if is_operand("add", value)]
+        numbers: list[Any] = [value for value in values_of(event, attribute) if is_operand("add", value)]
         return list(map(as_written, numbers))
     left = _exact_values(event, attribute.of)
     if attribute.function in _OF_ONE:
@@ -132,7 +133,3 @@ def _depth(attribute: Attribute | None) -> int:
 
 def _is_arithmetic(attribute: Attribute) -> bool:
     return isinstance(attribute, Derive) and (attribute.function in _OF_ONE or attribute.function in _OF_TWO)
-
-
-def _values(event: Event, attribute: Attribute) -> tuple[Value, ...]:
-    return tuple(value for value, _ in leaf_values(event, attribute))

@@ -51,7 +51,7 @@ def describe_wrong_unit(leaf: Leaf, event: Event) -> str | None:
     """Return a message if a function turns an epoch into a time in 1970, or into none because it is too large."""
     for call in _epoch_calls(leaf):
         unit, microseconds = _EPOCH_UNITS[call.function]
-        for number in _values(event, call.of):
+        for number in values_of(event, call.of):
             if isinstance(number, str | bool) or (instant := from_epoch(number, microseconds)) is None:
                 continue
             remedies = time_remedies(number, call.of)
@@ -73,7 +73,7 @@ def describe_text_order(leaf: Leaf, event: Event) -> str | None:
         return None
     sides = leaf.attribute, leaf.other
     left, right = (_numerals(event, side) for side in sides)
-    if not left or not right or _are_codes([*left, *right]) or all(wide_integers(_values(event, s)) for s in sides):
+    if not left or not right or _are_codes([*left, *right]) or all(wide_integers(values_of(event, s)) for s in sides):
         return None
     first, second = map(format_attribute, sides)
     return _describe_order(left[0], right[0], f"to_number({first}) and to_number({second})")
@@ -111,7 +111,7 @@ def _epoch_calls(leaf: Leaf) -> Iterator[Derive]:
 
 def _numerals(event: Event, attribute: Attribute) -> list[str]:
     """Return an attribute's texts if all spell a number, and its only other values are those of long integers."""
-    values = _values(event, attribute)
+    values = values_of(event, attribute)
     texts = [value for value in values if isinstance(value, str) and to_number(value) is not None]
     doubles = set(wide_integers(values).values())
     return texts if len(texts) + len(doubles) == len(values) else []
@@ -124,5 +124,6 @@ def _are_codes(texts: list[str]) -> bool:
     return len(texts[0]) >= _CODE_DIGITS or any(len(text) > 1 and text.startswith("0") for text in texts)
 
 
-def _values(event: Event, attribute: Attribute) -> list[Value]:
-    return [value for value, _ in leaf_values(event, attribute)]
+def values_of(event: Event, attribute: Attribute) -> tuple[Value, ...]:
+    """Return the values of an attribute, without their weights."""
+    return tuple(value for value, _ in leaf_values(event, attribute))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import assert_never
 
-from tocsin.index.tools.explain.units import time_remedies
+from tocsin.index.tools.explain.units import time_remedies, values_of
 from tocsin.schemas.expression import (
     AtLeast,
     Attribute,
@@ -51,7 +51,6 @@ from tocsin.schemas.functions.structure import element_events, fields_at, items_
 from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.logic.flat_tree import flat_tree, is_leaf
-from tocsin.schemas.semantics.reference.oracle import leaf_values
 from tocsin.schemas.traits import Reads
 from tocsin.schemas.values import Value
 
@@ -79,7 +78,7 @@ def wrong_type(leaf: Leaf, event: Event) -> str | None:
         case GeoDistance() | GeoBox():
             return _not_a_point(leaf, event)
         case Compare(left, _, right):
-            wanted = [_type_of(value) for value in _values(event, right)]
+            wanted = [_type_of(value) for value in values_of(event, right)]
             return _of_attribute(right, [], event) or _of_attribute(left, wanted, event)
     return _of_attribute(leaf.attribute, _wanted(leaf), event)
 
@@ -111,7 +110,7 @@ def _wanted(leaf: ValueLeaf) -> list[str]:
 
 def _of_attribute(attribute: Attribute, wanted: list[str], event: Event) -> str | None:
     """Diagnose an attribute's values or, if it has none, the function that produced none."""
-    values = _values(event, attribute)
+    values = values_of(event, attribute)
     if values:
         kinds = list(dict.fromkeys(wanted))
         fits = not kinds or any(_is_of(kind, value) for kind in kinds for value in values)
@@ -123,20 +122,20 @@ def _of_attribute(attribute: Attribute, wanted: list[str], event: Event) -> str 
     if attribute.function in NAME_FUNCTIONS:
         return None
     function = FUNCTIONS[attribute.function]
-    if function.reads is Reads.TIME and event.time is None and _values(event, attribute.of):
+    if function.reads is Reads.TIME and event.time is None and values_of(event, attribute.of):
         return "the event has no time of its own, which an age is relative to; give the event a timestamp"
     takes = TIME if function.takes_instant else STRING if function.takes is str else NUMBER
     if attribute.other is None:
         return _of_attribute(attribute.of, [takes], event)
     message = _of_second_input(attribute.function, attribute.of, attribute.other, event)
-    if message is None and takes == TIME and any(map(_is_local, _values(event, attribute.of))):
+    if message is None and takes == TIME and any(map(_is_local, values_of(event, attribute.of))):
         return None  # it lacks only the zone
     return message or _of_attribute(attribute.of, [takes], event)
 
 
 def _of_second_input(function: str, attribute: Attribute, other: Attribute, event: Event) -> str | None:
     """Diagnose a function of two attributes that has no result."""
-    first, second = ([v for v in _values(event, side) if is_operand(function, v)] for side in (attribute, other))
+    first, second = ([v for v in values_of(event, side) if is_operand(function, v)] for side in (attribute, other))
     name = format_attribute(other)
     if has_too_many_pairs(len(first), len(second)):
         return (
@@ -175,10 +174,6 @@ def _not_a_point(leaf: GeoDistance | GeoBox, event: Event) -> str | None:
         f'{format_attribute(leaf.attribute)} is not a point such as {{"lat": 60, "lon": 10}}, "60,10" or [10, 60], '
         "with a latitude from -90 to 90 and a longitude from -180 to 180"
     )
-
-
-def _values(event: Event, attribute: Attribute) -> list[Value]:
-    return [value for value, _ in leaf_values(event, attribute)]
 
 
 def _type_of(value: Value) -> str:
