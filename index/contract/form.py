@@ -34,8 +34,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 
-import numpy as np
-
 from tocsin.index.contract.arrays import Int32s, Int64s, UInt8s
 from tocsin.index.contract.engine import EstimatingEngine
 from tocsin.index.primitives.columns.byte_rows import ByteRows
@@ -87,11 +85,6 @@ class Form(NamedTuple):
     def rows(self) -> int:
         """The number of subscriptions."""
         return len(self.priority)
-
-    def equals(self, other: Form) -> bool:
-        """Return whether two forms have equal arrays."""
-        own, others = ((form.values.data, form.values.offsets, *form[1:]) for form in (self, other))
-        return all(map(np.array_equal, own, others))
 
 
 class CompiledSubscriptions(Sequence[Subscription]):

@@ -209,10 +209,6 @@ class Segment:
         """Return a segment in memory, under a new name."""
         return cls._from_file(files.unique_name(), pack_arrays(KIND, notes, arrays))
 
-    def content(self) -> tuple[dict[str, str], dict[str, npt.NDArray[Any]]]:
-        """Return the arguments of `of_content`, without copying any array."""
-        return dict(self.file.notes), dict(self.file.arrays)
-
     @classmethod
     def _from_file(cls, name: str, file: ArrayFile) -> Segment:
         rows = read_rows(file)

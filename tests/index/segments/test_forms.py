@@ -38,6 +38,16 @@ from tocsin.schemas.functions import stems
 ENGINE = BlockEngine()
 
 
+def content_of(segment):
+    return dict(segment.file.notes), dict(segment.file.arrays)
+
+
+def are_equal(first, second):
+    """Return whether two forms have equal arrays."""
+    own, others = ((form.values.data, form.values.offsets, *form[1:]) for form in (first, second))
+    return all(map(np.array_equal, own, others))
+
+
 def record(id_, **fields):
     return decode_subscription(id_, json.dumps(fields).encode())
 
@@ -65,7 +75,7 @@ def count_decoding(monkeypatch):
 
 def assert_built_anew(merged, index, live, statistics=None):
     fresh = write_rows(index, ENGINE, live, StoredSubscriptions.of(live), statistics)
-    np.testing.assert_equal(merged.content(), Segment.open(index, fresh.name).content())
+    np.testing.assert_equal(content_of(merged), content_of(Segment.open(index, fresh.name)))
 
 
 @pytest.mark.parametrize("seed", seeds(6, 18))
@@ -167,8 +177,10 @@ def test_a_repeated_form_equals_the_form_of_its_rows():
     columns = {value_bytes(mark): ByteRows.of([value_bytes(row[k]) for row in table]) for k, mark in enumerate(marks)}
     columns[b"sm2"] = Lookup(ByteRows.of([b"sk", b"sunused", b"sp"]), np.array([2, 0, 2]))
     population = [record("s", filter=text.format(*row)) for row in table]
-    assert repeat_form(sample, 3, columns).equals(ENGINE.compile(population))
-    assert concatenate_forms([repeat_form(sample, 3, columns)], np.array([1])).equals(ENGINE.compile(population[1:2]))
+    assert are_equal(repeat_form(sample, 3, columns), ENGINE.compile(population))
+    assert are_equal(
+        concatenate_forms([repeat_form(sample, 3, columns)], np.array([1])), ENGINE.compile(population[1:2])
+    )
     with pytest.raises(ValueError, match="twice"):
         repeat_form(sample, 3, columns | {b"sm1": columns[b"sm0"]})
 
