@@ -10,8 +10,6 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
-from datetime import UTC, date, datetime, time
-from decimal import Decimal
 from functools import partial
 from io import BytesIO
 from typing import Any, NamedTuple
@@ -20,6 +18,7 @@ from uuid import UUID
 from fastavro import parse_schema, schemaless_reader
 from fastavro.read import LOGICAL_READERS
 
+from tocsin._compat.retirement import keep_names
 from tocsin.schemas.codecs.event_bodies import exact_bytes, exact_date, exact_decimal, exact_float
 from tocsin.schemas.codecs.scalars import (
     CONNECT_DECIMAL,
@@ -33,7 +32,6 @@ from tocsin.schemas.codecs.scalars import (
     time_of_day_value,
     timestamp_value,
 )
-from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions.structure import DecimalRecord, TwoValues
 from tocsin.schemas.validation.interruptions import raise_if_interrupted
 from tocsin.schemas.values import Value
@@ -241,24 +239,4 @@ def _is_variable_decimal(schema: Schema) -> bool:
     return kinds == [("scale", "int"), ("value", "bytes")]
 
 
-def avro_value(scalar: Any, path: str) -> Value:
-    """Convert a scalar of a record that fastavro has read with its own conversions, for use with ``flatten``.
-
-    Raises
-    ------
-    ValidationError
-        ``value.type``.
-    """
-    match scalar:
-        case datetime():
-            utc = scalar if scalar.tzinfo is None else scalar.astimezone(UTC).replace(tzinfo=None)
-            return utc.isoformat(timespec="microseconds") + "Z"
-        case time():
-            return scalar.isoformat(timespec="microseconds")
-        case date() | UUID():
-            return str(scalar)
-        case Decimal():
-            return int(scalar) if abs(scalar) < 2**63 and scalar == scalar.to_integral_value() else float(scalar)
-        case bytes():
-            return bytes_value(scalar)
-    raise ValidationError("value.type", f"a value of type {type(scalar).__name__} is not supported in an event", path)
+keep_names(__name__, "avro_value")

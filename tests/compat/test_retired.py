@@ -2,12 +2,15 @@
 
 import pickle
 
+import numpy as np
 import pytest
 
+from tocsin.index.columns.byte_rows import ByteRows
 from tocsin.index.logic import normal_form
 from tocsin.schemas.expression import In
 from tocsin.stream.commands.support import open_index
 from tocsin.stream.config.settings import load_settings
+from tocsin.stream.counts.tally import MatchTally
 from tocsin.stream.workers import matcher
 from tocsin.stream.workers.decoding import Decoding
 from tocsin.stream.workers.spool import SpoolPlan
@@ -34,3 +37,11 @@ def test_a_class_is_unpickled_from_its_old_module():
 def test_a_module_has_only_its_own_retired_names():
     with pytest.raises(AttributeError, match="normal_form' has no attribute 'parse_event'"):
         _ = normal_form.parse_event
+
+
+def test_a_tally_adds_an_encoded_one():
+    first, second = MatchTally(), MatchTally()
+    first.add(ByteRows.of([b"a"]), np.array([3]))
+    second.add_encoded(first.take_encoded(), 7)
+    ids, matches, millis = second.take()
+    assert (ids.to_list(), matches.tolist(), millis.tolist()) == ([b"a"], [3], [7])

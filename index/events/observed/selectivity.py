@@ -10,10 +10,9 @@ from itertools import accumulate
 import numpy as np
 import numpy.typing as npt
 
+from tocsin._compat.retirement import RetiredMethod
 from tocsin.index.events.observed.histogram import CumulativeHistogram, Float64s
 from tocsin.index.events.observed.statistics import AttributeStatistics, EventStatistics, attribute_key, bounded_key
-from tocsin.index.primitives.columns.terms import text_bytes
-from tocsin.schemas.values import Number
 
 _TEXT = b"s"
 """The first of the canonical bytes of a string."""
@@ -56,27 +55,18 @@ class AttributeSelectivity:
         rest = max(0.0, self._counted.occurrences - sum(self._counted.values.values()))
         return min(self._dropped, rest / (values + 1)) / self.asked
 
-    def between_numbers(self, low: Number | None, low_in: bool, high: Number | None, high_in: bool) -> float:
-        """Estimate the fraction of events with a number in a range. None is unbounded; ``*_in`` means inclusive."""
-        bounds = [[-np.inf if low is None else float(low)], [np.inf if high is None else float(high)]]
-        return float(self.in_number_ranges(np.array(bounds), ~np.array([[low_in], [high_in]], np.bool_))[0])
-
     def in_number_ranges(self, bounds: Float64s, is_open: npt.NDArray[np.bool_]) -> Float64s:
-        """Return `between_numbers` for many ranges. Both arrays are [2, ranges]: the low ends, then the high ends."""
+        """Estimate the fraction of events with a number in each range. Both arrays are [2, ranges], low ends first."""
         inside = self._numbers.weights(bounds[1], ~is_open[1]) - self._numbers.weights(bounds[0], is_open[0])
         return np.fmin(self.presence, np.fmax(0.0, inside) / self.asked)
-
-    def between_texts(self, low: str | None, low_in: bool, high: str | None, high_in: bool, guess: float) -> float:
-        """Estimate the fraction of events with a string in a range. ``guess`` is the fraction for unlisted strings."""
-        texts = [text_bytes(low or ""), text_bytes(high or "")]
-        endpoint = np.array([[-1 if low is None else 0], [-1 if high is None else 1]])
-        is_open = ~np.array([[low_in], [high_in]], np.bool_)
-        return float(self.in_text_ranges(texts, endpoint, is_open, np.array([guess]))[0])
 
     def in_text_ranges(
         self, texts: Sequence[bytes], endpoint: npt.NDArray[np.int64], is_open: npt.NDArray[np.bool_], guess: Float64s
     ) -> Float64s:
-        """Return `between_texts` for many ranges. ``endpoint`` [2, ranges] indexes the UTF-8 ``texts``, or is -1."""
+        """Estimate the fraction of events with a string in each range. ``guess`` is the fraction for unlisted strings.
+
+        ``endpoint`` [2, ranges] indexes the UTF-8 ``texts``, or is -1.
+        """
         keys, listed = self._texts
         sums = np.array(listed)
         below, upto = (sums[[search(keys, text) for text in texts]][endpoint] for search in (bisect_left, bisect_right))
@@ -95,6 +85,9 @@ class AttributeSelectivity:
         """The listed strings in ascending order, and the prefix sums of their counts."""
         listed = sorted((key[1:], n) for key, n in self._counted.values.items() if key.startswith(_TEXT))
         return [key for key, _ in listed], [0.0, *accumulate(n for _, n in listed)]
+
+    between_numbers = RetiredMethod("between_numbers")
+    between_texts = RetiredMethod("between_texts")
 
 
 class Selectivity:

@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import UTC, date, datetime, time
+from decimal import Decimal
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
+from uuid import UUID
 
 import msgspec
 
 from tocsin.schemas.codecs.event_bodies import encode_attributes
 from tocsin.schemas.codecs.json_codec import decode_event
+from tocsin.schemas.codecs.scalars import bytes_value
+from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.semantics.lint import constants
 from tocsin.schemas.semantics.logic.normal_form import _Normaliser
 
@@ -18,15 +23,18 @@ if TYPE_CHECKING:
     from fastapi import Response
 
     from tocsin.index.contract.arrays import Int32s, Int64s
+    from tocsin.index.events.observed.selectivity import AttributeSelectivity
     from tocsin.index.primitives.columns.byte_rows import ByteRows
     from tocsin.schemas.records import Event, Subscription
     from tocsin.schemas.semantics.logic.normal_form import PlainLeaf
+    from tocsin.schemas.values import Number, Value
     from tocsin.stream.apps.server.backend import Backend
     from tocsin.stream.base.common.offsets import Offsets
     from tocsin.stream.base.config.settings import Settings
     from tocsin.stream.commit.output import CommitResult
     from tocsin.stream.kafka.formats.encoding import NotificationEncoder
     from tocsin.stream.kafka.formats.match_task import MatchTask, Record
+    from tocsin.stream.kafka.formats.tally import MatchTally
     from tocsin.stream.queries.running_queries import RunningQueries
     from tocsin.stream.queries.task_commits import TaskCommits
 
@@ -46,6 +54,8 @@ Match = Callable[..., "list[pa.RecordBatch]"]
 
 
 PREFIX_BYTES = 256
+
+_decode_by_id = msgspec.msgpack.Decoder(tuple[bytes, bytes, bytes]).decode
 
 
 class LeafKeys:
@@ -149,3 +159,55 @@ def stream_notifications(backend: Backend, subscription: str | None = None, rate
     from tocsin.stream.apps.server import notification_routes
 
     return notification_routes.stream_notifications(backend, NotificationFilter(subscription), rate)
+
+
+def avro_value(scalar: Any, path: str) -> Value:
+    """Convert a scalar of a record that fastavro has read with its own conversions, for use with ``flatten``.
+
+    Raises
+    ------
+    ValidationError
+        ``value.type``.
+    """
+    match scalar:
+        case datetime():
+            utc = scalar if scalar.tzinfo is None else scalar.astimezone(UTC).replace(tzinfo=None)
+            return utc.isoformat(timespec="microseconds") + "Z"
+        case time():
+            return scalar.isoformat(timespec="microseconds")
+        case date() | UUID():
+            return str(scalar)
+        case Decimal():
+            return int(scalar) if abs(scalar) < 2**63 and scalar == scalar.to_integral_value() else float(scalar)
+        case bytes():
+            return bytes_value(scalar)
+    raise ValidationError("value.type", f"a value of type {type(scalar).__name__} is not supported in an event", path)
+
+
+def between_numbers(
+    self: AttributeSelectivity, low: Number | None, low_in: bool, high: Number | None, high_in: bool
+) -> float:
+    """Estimate the fraction of events with a number in a range. None is unbounded; ``*_in`` means inclusive."""
+    import numpy as np
+
+    bounds = [[-np.inf if low is None else float(low)], [np.inf if high is None else float(high)]]
+    return float(self.in_number_ranges(np.array(bounds), ~np.array([[low_in], [high_in]], np.bool_))[0])
+
+
+def between_texts(
+    self: AttributeSelectivity, low: str | None, low_in: bool, high: str | None, high_in: bool, guess: float
+) -> float:
+    """Estimate the fraction of events with a string in a range. ``guess`` is the fraction for unlisted strings."""
+    import numpy as np
+
+    from tocsin.index.primitives.columns.terms import text_bytes
+
+    texts = [text_bytes(low or ""), text_bytes(high or "")]
+    endpoint = np.array([[-1 if low is None else 0], [-1 if high is None else 1]])
+    is_open = ~np.array([[low_in], [high_in]], np.bool_)
+    return float(self.in_text_ranges(texts, endpoint, is_open, np.array([guess]))[0])
+
+
+def add_encoded_tally(self: MatchTally, encoded: bytes, millis: int) -> None:
+    """Add the result of another tally's `take_encoded`."""
+    self.add_decoded(_decode_by_id(encoded), millis)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 import numpy as np
 
+from tocsin._compat.retirement import RetiredMethod
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.stream.base.common.arrow_columns import distinct_rows, run_bounds
 
@@ -31,7 +32,6 @@ BySegment = dict[str, tuple[int, bytes, bytes]]
 """By the name of a segment: its size, distinct ordinals, and their matches. The last two are little-endian uint32."""
 
 decode_tally = msgspec.msgpack.Decoder(ById | BySegment).decode
-_decode_by_id = msgspec.msgpack.Decoder(ById).decode
 
 
 class Totals(NamedTuple):
@@ -62,12 +62,8 @@ class MatchTally:
             self._parts = [self._summed()]
             self._rows = _rows_taken(self._parts[0].ids)
 
-    def add_encoded(self, encoded: bytes, millis: int) -> None:
-        """Add the result of another tally's `take_encoded`."""
-        self.add_decoded(_decode_by_id(encoded), millis)
-
     def add_decoded(self, decoded: ById, millis: int) -> None:
-        """Like `add_encoded`, after `decode_tally`."""
+        """Add the result of another tally's `take_encoded`, after `decode_tally`."""
         data, offsets, matches = decoded
         ids = ByteRows(np.frombuffer(data, np.uint8), np.frombuffer(offsets, "<i8"))
         self.add(ids, np.frombuffer(matches, "<i8"), millis)
@@ -97,6 +93,8 @@ class MatchTally:
             return totals
         kept, matches = sample(totals.matches, max(1, self._limit * len(totals.ids) // taken))
         return Totals(totals.ids.take(kept), matches, totals.millis[kept])
+
+    add_encoded = RetiredMethod("add_encoded_tally")
 
 
 class OrdinalTally:
