@@ -6,6 +6,9 @@ import numpy as np
 import pytest
 
 from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.events.observed.histogram import Histogram
+from tocsin.index.events.observed.selectivity import AttributeSelectivity
+from tocsin.index.events.observed.statistics import AttributeStatistics
 from tocsin.index.logic import normal_form
 from tocsin.schemas.expression import In
 from tocsin.stream.commands.support import open_index
@@ -45,3 +48,11 @@ def test_a_tally_adds_an_encoded_one():
     second.add_encoded(first.take_encoded(), 7)
     ids, matches, millis = second.take()
     assert (ids.to_list(), matches.tolist(), millis.tolist()) == ([b"a"], [3], [7])
+
+
+def test_the_selectivity_of_a_single_range_is_estimated():
+    numbers = Histogram.of(np.array([1.0, 2.0, 2.0, 3.0]), np.ones(4))
+    counted = AttributeStatistics(8, 8, 8, texts=4, values={b"sa": 1, b"sb": 3}, numbers=numbers)
+    estimates = AttributeSelectivity(counted, asked=8, dropped=0)
+    assert [estimates.between_numbers(2, included, None, False) for included in (True, False)] == [3 / 8, 1 / 8]
+    assert [estimates.between_texts(None, False, "b", included, 0.5) for included in (True, False)] == [4 / 8, 1 / 8]

@@ -53,6 +53,8 @@ POLICIES = FIRST_POLICIES | {
     "kept-count": {"per": ["k"], "count": 2, "within": "1h", "keep_window": True},
     "sum": {"per": ["k"], "sum": "v", "over": 3, "within": "1h"},
     "kept-sum": {"per": ["k"], "sum": "v", "over": 2, "within": "1h", "keep_window": True},
+    "changed-number": {"per": ["k"], "changed": "to_number(v)", "by": "+2"},
+    "sum-number": {"per": ["k"], "sum": "to_number(v)", "over": 3, "within": "1h"},
 }
 
 # Each event is a key, a minute and the value of v.
