@@ -5,6 +5,7 @@ from __future__ import annotations
 from confluent_kafka import KafkaError, KafkaException, Producer
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
@@ -103,8 +104,10 @@ def _denied(settings: Settings, name: str, error: KafkaError) -> TocsinError | N
     if error.code() in _MAYBE_DENIED:
         # For a rejected record the producer reports only that the transaction failed, so check the ACLs.
         try:
-            with clients.BrokerMetadata(settings) as ends:
+            with deadline.within(EXPLAIN_SECONDS), clients.BrokerMetadata(settings) as ends:
                 check_acls(settings, ends)
+        except RetriableError:
+            return None  # the check itself failed, which must not hide the transaction's error
         except TocsinError as missing:
             return missing
     right = "Read" if error.code() == KafkaError.GROUP_AUTHORIZATION_FAILED else "Write"

@@ -1,5 +1,7 @@
 """A failed transaction is reported with its cause."""
 
+import socket
+
 import pytest
 from confluent_kafka import KafkaError
 
@@ -21,3 +23,11 @@ def test_instances_with_standbys_are_not_told_to_change_the_name_that_they_share
     message = str(transaction_error(settings, "job", KafkaError(KafkaError._FENCED), 1))
     assert "has taken over and fenced this one" in message
     assert ("job.name" in message) == advises_a_name
+
+
+def test_unreachable_brokers_do_not_hide_the_error():
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        settings = load_settings(None, [f"kafka.bootstrap_servers=127.0.0.1:{closed.getsockname()[1]}"], {})
+        error = transaction_error(settings, "job", KafkaError(KafkaError._INCONSISTENT, "2 records failed"), 1)
+    assert str(error) == "the Kafka transaction of job failed: 2 records failed (_INCONSISTENT)"
