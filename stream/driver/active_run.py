@@ -161,7 +161,7 @@ class ActiveRun:
                     raise Stopping
                 context.enter_state(state)
 
-            await_load(prepared.progress, self._ends.of(topics.subscriptions), queries, stop, tell, awake)
+            await_load(prepared.progress, self._ends.of(topics.subscriptions), queries, stop, tell)
             # Workers start slowly on a host without cached kernels, and in a Spark without the job's daemon.
             if not (settings.job.master.startswith("local") and context.host.owns_process):
                 await_workers(awake, queries, stop)

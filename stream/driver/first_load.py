@@ -19,12 +19,7 @@ TRANSACTION_SECONDS = 60.0
 
 
 def await_load(
-    progress: IndexProgress,
-    end: Offsets,
-    queries: RunningQueries,
-    stop: StopRequest,
-    tell: LogFunction,
-    awake: Thread | None = None,
+    progress: IndexProgress, end: Offsets, queries: RunningQueries, stop: StopRequest, tell: LogFunction
 ) -> None:
     """Wait until every record that was on the subscriptions topic at startup is indexed.
 
@@ -40,8 +35,6 @@ def await_load(
         The job's stop request.
     tell
         Logs the progress once per second.
-    awake
-        The thread that starts the workers.
 
     Raises
     ------
@@ -59,9 +52,7 @@ def await_load(
         rate = (total - left) / (monotonic() - began)
         speed = f", {rate:,.0f} per second" if rate else ""
         summary = f"loading subscriptions, {format_count(left, 'record')} to go{speed}"
-        activity = progress.activity
-        if not (activity or rate) and awake is not None and awake.is_alive():
-            activity = "waiting for Spark to start the query and its Python workers"
+        activity = progress.activity or ("" if rate else "waiting for Spark to start reading")
         tell(f"{summary}; {activity}" if activity else summary)
 
 

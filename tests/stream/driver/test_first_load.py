@@ -38,23 +38,10 @@ def test_remaining_records_are_logged_until_all_are_indexed() -> None:
         progress.activity = "this micro-batch: 5 read"
 
     await_load(progress, {0: 2_000}, queries(), StopRequest(print), log)
-    assert logged[0] == "loading subscriptions, 2,000 records to go"
+    assert logged[0] == "loading subscriptions, 2,000 records to go; waiting for Spark to start reading"
     assert logged[1].startswith("loading subscriptions, 1,000 records to go, ")
     assert logged[1].endswith(" per second; this micro-batch: 5 read")
     assert len(logged) == 2
-
-
-def test_the_log_names_the_wait_for_the_workers_until_a_record_is_read():
-    progress, logged = IndexProgress(0, {}), []
-
-    def log(message):
-        logged.append(message.partition("; ")[2])
-        progress.activity = "this micro-batch: 5 read"
-        if len(logged) == 2:
-            progress.published(1, {0: 9})
-
-    await_load(progress, {0: 9}, queries(), StopRequest(print), log, threading.current_thread())
-    assert logged == ["waiting for Spark to start the query and its Python workers", "this micro-batch: 5 read"]
 
 
 def test_stop_or_query_failure_interrupts_the_wait_for_the_load() -> None:
