@@ -52,7 +52,7 @@ def dead_letters(
     destination: Annotated[
         str | None, typer.Option(metavar="NAME", help="Only records that this output topic did not take.")
     ] = None,
-    new: Annotated[bool, typer.Option("--new", help="Only records that no earlier '--replay --new' has sent.")] = False,
+    new: Annotated[bool, typer.Option("--new", help="Only records that no '--replay --new' has dealt with.")] = False,
 ) -> None:
     """Show the records that the job rejected, with the reason and their origin, or send them again.
 
