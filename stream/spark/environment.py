@@ -65,6 +65,9 @@ def spark_environment(conf: Mapping[str, str]) -> dict[str, str]:
     if not is_submitted():  # only the launch of a JVM needs these, and a container of YARN has no Spark installation
         environment["JAVA_HOME"] = str(java_home())
         environment["SPARK_HOME"] = str(spark_home(environment.get("SPARK_HOME")))
+        if is_local(conf["spark.master"]):
+            # Even with spark.driver.host, Spark looks up the host's name, and fails if that does not resolve.
+            environment.setdefault("SPARK_LOCAL_HOSTNAME", "127.0.0.1")
     return environment | {
         # PySpark reads only the variable. It is spark-submit that copies the setting there, for scripts that it starts.
         "PYSPARK_PYTHON": conf.get(PYTHON_SETTING) or environment.get("PYSPARK_PYTHON") or sys.executable,

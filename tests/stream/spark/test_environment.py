@@ -42,6 +42,26 @@ def test_the_workers_python_comes_from_the_setting_or_a_clusters_environment(mon
 
 
 @pytest.mark.slow
+def test_only_a_local_spark_is_given_the_loopback_address_as_its_name(monkeypatch):
+    monkeypatch.delenv("SPARK_LOCAL_HOSTNAME", raising=False)
+    assert [spark_environment(conf).get("SPARK_LOCAL_HOSTNAME") for conf in (LOCAL, CLUSTER)] == ["127.0.0.1", None]
+
+
+@pytest.mark.exhaustive
+def test_a_local_spark_starts_on_a_host_whose_name_does_not_resolve(monkeypatch, tmp_path):
+    monkeypatch.delenv("SPARK_LOCAL_HOSTNAME", raising=False)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "hosts").write_text("127.0.0.1 localhost\n")
+    done = run_python(
+        "from tocsin.stream.base.config.settings import load_settings\n"
+        "from tocsin.stream.spark.session import spark_session\n"
+        f"settings = load_settings(None, ['spark.{JAVA_OPTIONS}=-Djdk.net.hosts.file=hosts'], {{}})\n"
+        "print(spark_session(settings).range(3).count())"
+    )
+    assert done.stdout == "3\n", done.stderr
+
+
+@pytest.mark.slow
 def test_only_a_cluster_uses_an_inherited_spark_and_only_of_the_same_version(monkeypatch, tmp_path):
     own = str(Path(pyspark.__file__).parent)
     monkeypatch.setenv("SPARK_HOME", str(tmp_path))
