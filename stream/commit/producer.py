@@ -179,18 +179,20 @@ class TransactionalProducer:
         """
         log_step("%s: replacing the producer", self.name)
         try:
-            # The open transaction may have offsets, which would hold the answer back.
-            with self._new_reader("read_uncommitted") as group:
-                self._check_token(group)
-                self._check_no_successor(group)
+            try:
+                # The open transaction may have offsets, which would hold a stable answer back.
+                self._check_traces("read_uncommitted")
+            except KafkaException as exception:
+                if exception.args[0].code() != KafkaError._FENCED:
+                    raise
+                # A commit returns before the group has applied it, so the difference may be this job's last one.
+                self._check_traces("read_committed")
         except KafkaException as exception:
             raise transaction_error(self._settings, self.name, exception.args[0], 0.0) from exception
         self._create_producer()
         try:
             call_with_retries(self._producer.init_transactions, REQUEST_SECONDS)
-            with self._new_reader() as group:
-                self._check_token(group)
-                self._check_no_successor(group)
+            self._check_traces("read_committed")
         except KafkaException as exception:
             raise self._fatal(exception.args[0], time.monotonic() - began) from exception
 
@@ -210,15 +212,17 @@ class TransactionalProducer:
         self._producer.flush(REQUEST_SECONDS)
         call_with_retries(self._producer.abort_transaction, REQUEST_SECONDS)
 
-    def _check_token(self, own_group: Consumer) -> None:
-        """Check that no successor has replaced the metadata or the run token. It may not have moved any offset yet."""
-        if self.metadata and clients.committed_metadata(own_group, self._source.names[0]) != self.metadata:
-            raise KafkaException(KafkaError(KafkaError._FENCED))
+    def _check_traces(self, isolation: str) -> None:
+        """Check that no successor has replaced the run token, or this group's metadata or offsets."""
         if self.run_token:
             settings = self._settings
             with closing(Consumer(clients.group_reader(settings, group_of(settings, SUBSCRIPTIONS)))) as group:
                 if clients.committed_metadata(group, settings.topics.subscriptions) != self.run_token:
                     raise KafkaException(KafkaError(KafkaError._FENCED))
+        with self._new_reader(isolation) as group:
+            if self.metadata and clients.committed_metadata(group, self._source.names[0]) != self.metadata:
+                raise KafkaException(KafkaError(KafkaError._FENCED))
+            self._check_no_successor(group)
 
     def _check_no_successor(self, group: Consumer) -> None:
         """Check that the group's offsets are still this job's. Kafka forgets a successor whose id has expired too."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import threading
 import time
 
 import pytest
@@ -50,6 +51,28 @@ def test_record_too_large_for_its_topic_is_reported_with_a_remedy(broker: Broker
         with pytest.raises(TocsinError, match=r'MSG_SIZE.*raise it, or set "message\.max\.bytes" in'):
             output.commit([large], {0: 1})
     finally:
+        output.close()
+
+
+@pytest.mark.parametrize(("offset", "metadata"), [(2, "first"), (1, "second")], ids=["offsets", "metadata"])
+def test_a_commit_that_the_group_has_not_applied_yet_is_no_successor(broker, offset, metadata):
+    """A commit returns before its markers are written. Until then the group sees an open transaction, as here."""
+    settings = settings_of_its_own(broker)
+    ensure_topics(settings)
+    output = TransactionalOutput(settings, "events", settings.topics.events, 1)
+    markers = threading.Timer(1, output._producer.commit_transaction, [PATIENCE])
+    try:
+        output.metadata = "first"
+        output.begin_at({0: 1})
+        output.metadata, output.committed = metadata, {0: offset}
+        output._producer.begin_transaction()
+        output._send_offsets(output.committed)
+        markers.start()
+        output._replace_producer(time.monotonic())
+        output.begin_at({0: 3})
+        assert output._read_committed(1) == {0: 3}
+    finally:
+        markers.cancel()
         output.close()
 
 
