@@ -357,8 +357,8 @@ class TransactionalOutput(TransactionalProducer):
                 return False
             self.budget.record_commit(size, time.monotonic() - self._opened_at, self._writer.waited)
             if progress is not None:
-                self._record_commit(progress.offsets)
                 self.metadata = progress.metadata
+                self._record_commit(progress.offsets)
         if progress is not None:
             self._reach("committed")
         return True

@@ -58,6 +58,7 @@ class TransactionalProducer:
                 call_with_retries(self._producer.init_transactions, REQUEST_SECONDS)
                 self._partitions = partitions() if callable(partitions) else partitions
                 self.committed = self._read_committed(self._partitions)
+                self._stored_metadata = clients.committed_metadata(self._group, self._source.names[0])
             except KafkaException as exception:
                 raise self._fatal(exception.args[0], 0.0) from exception
             opened.pop_all()
@@ -90,6 +91,8 @@ class TransactionalProducer:
         """Only offsets postpone `keep_alive`: they would expire although transactions without them continue."""
         self.committed.update(offsets)
         self._committed_at = time.time()
+        if 0 in offsets:
+            self._stored_metadata = self.metadata
 
     def _transact(self, fill: Callable[[], None], is_last: bool = False, demand: Demand = NO_DEMAND) -> bool:
         """Run ``fill`` in a transaction and commit it, retrying if Kafka requires an abort or a destination has failed.
@@ -185,6 +188,7 @@ class TransactionalProducer:
             except KafkaException as exception:
                 if exception.args[0].code() != KafkaError._FENCED:
                     raise
+                self._check_token()
                 # A commit returns before the group has applied it, so the difference may be this job's last one.
                 self._check_traces("read_committed")
         except KafkaException as exception:
@@ -213,16 +217,20 @@ class TransactionalProducer:
         call_with_retries(self._producer.abort_transaction, REQUEST_SECONDS)
 
     def _check_traces(self, isolation: str) -> None:
-        """Check that no successor has replaced the run token, or this group's metadata or offsets."""
+        """Check this group's metadata and offsets, and last the run token, because the others may have to wait."""
+        with self._new_reader(isolation) as group:
+            if self.metadata and clients.committed_metadata(group, self._source.names[0]) != self._stored_metadata:
+                raise KafkaException(KafkaError(KafkaError._FENCED))
+            self._check_no_successor(group)
+        self._check_token()
+
+    def _check_token(self) -> None:
+        """Check that no successor has replaced the run token. It may not have moved any offset yet."""
         if self.run_token:
             settings = self._settings
             with closing(Consumer(clients.group_reader(settings, group_of(settings, SUBSCRIPTIONS)))) as group:
                 if clients.committed_metadata(group, settings.topics.subscriptions) != self.run_token:
                     raise KafkaException(KafkaError(KafkaError._FENCED))
-        with self._new_reader(isolation) as group:
-            if self.metadata and clients.committed_metadata(group, self._source.names[0]) != self.metadata:
-                raise KafkaException(KafkaError(KafkaError._FENCED))
-            self._check_no_successor(group)
 
     def _check_no_successor(self, group: Consumer) -> None:
         """Check that the group's offsets are still this job's. Kafka forgets a successor whose id has expired too."""

@@ -22,7 +22,7 @@ from tocsin.stream.commit.run_claim import RunClaim, task_id
 from tocsin.stream.commit.task_output import CommitPlan, Outcome, commit_partition
 from tocsin.stream.commit.task_rows import Finish, is_error, limit_output
 from tocsin.stream.commit.task_watch import watching_tasks
-from tocsin.stream.commit.transaction_errors import FENCED, describe_output, overdue_error, transaction_error
+from tocsin.stream.commit.transaction_errors import FENCED, Fenced, describe_output, overdue_error, transaction_error
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.destinations import Demand
 from tocsin.stream.kafka.formats import rows
@@ -202,6 +202,11 @@ class TaskCommits:
             self._claim.publish()  # raises if another job has taken over; restores a token that was removed
         if is_last:
             name = task_id(self._settings, *SourceTopics(self._settings.topics.event_topics).locate(slot))
+            if code in FENCED and seconds <= self._settings.job.transaction_timeout_ms / 1000:
+                raise Fenced(
+                    f"the task of {name} was fenced in the last of {ATTEMPTS} failed attempts, although no other job "
+                    f"has started; restart the job, and turn off spark.speculation if this happens often"
+                )
             raise transaction_error(self._settings, name, error, seconds)
         self._output.topics.adapt_to(error)
 

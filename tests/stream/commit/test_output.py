@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 import threading
 import time
+from contextlib import closing
 
 import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer
@@ -64,7 +65,8 @@ def test_a_commit_that_the_group_has_not_applied_yet_is_no_successor(broker, off
     try:
         output.metadata = "first"
         output.begin_at({0: 1})
-        output.metadata, output.committed = metadata, {0: offset}
+        output.metadata = metadata
+        output._record_commit({0: offset})
         output._producer.begin_transaction()
         output._send_offsets(output.committed)
         markers.start()
@@ -74,6 +76,18 @@ def test_a_commit_that_the_group_has_not_applied_yet_is_no_successor(broker, off
     finally:
         markers.cancel()
         output.close()
+
+
+def test_a_token_that_is_not_committed_yet_is_no_successor(broker):
+    settings = settings_of_its_own(broker)
+    ensure_topics(settings)
+    for token in ("first run", "second run"):
+        with closing(TransactionalOutput(settings, "subscriptions", settings.topics.subscriptions, 1)) as output:
+            output.metadata = token
+            output._replace_producer(time.monotonic())
+            output.commit_metadata()
+            output._replace_producer(time.monotonic())
+            assert output.read_metadata() == token
 
 
 def _send_for_long(output: TransactionalOutput, topic: str) -> None:

@@ -18,6 +18,7 @@ from tests.support.stream.committing_tasks import END, Job
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import failpoints, task_output
 from tocsin.stream.commit import output as output_module
+from tocsin.stream.commit.run_claim import task_id
 from tocsin.stream.commit.task_rows import TruncatedInput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.formats import rows
@@ -242,6 +243,21 @@ def test_a_replaced_producer_does_not_take_the_token_back_from_a_later_run(job):
     job.start("driver")
     with pytest.raises(TocsinError, match="has taken over and fenced this one"):
         old.prepared.subscriptions_output._replace_producer(time.monotonic())
+
+
+def test_a_task_that_is_fenced_again_and_again_does_not_blame_another_job(job, broker, monkeypatch):
+    def fence(place):
+        if place == "task.produced":
+            name = task_id(job.settings, job.source.names[0], 0)
+            Producer(quiet(broker.bootstrap_servers) | {"transactional.id": name}).init_transactions(30)
+
+    run = job.start("tasks")
+    with monkeypatch.context() as patch:
+        patch.setattr(failpoints, "reach", fence)
+        with pytest.raises(TocsinError, match="was fenced in the last of 4 failed attempts, although no other job"):
+            run.batch()
+    job.start("tasks").batch()
+    job.assert_delivered_once()
 
 
 def test_a_removed_token_is_restored(job):

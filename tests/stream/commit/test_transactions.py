@@ -113,7 +113,7 @@ def output(broker: Broker, *settings: str) -> TransactionalOutput:
     """Create an output for a two-partition topic and clear the recorded calls."""
     given = ["topics.events=e", "topics.notifications=n", "topics.dead_letters=d", "job.name=job", *settings]
     made = TransactionalOutput(load_settings(None, given, {}), "events", "e", 2)
-    assert broker.calls == ["init", "committed"], "fencing precedes reading the offsets"
+    assert broker.calls == ["init", "committed", "committed"], "fencing precedes reading the offsets"
     broker.calls.clear()
     return made
 
