@@ -204,8 +204,8 @@ class TaskCommits:
             name = task_id(self._settings, *SourceTopics(self._settings.topics.event_topics).locate(slot))
             if code in FENCED and seconds <= self._settings.job.transaction_timeout_ms / 1000:
                 raise Fenced(
-                    f"the task of {name} was fenced in the last of {ATTEMPTS} failed attempts, although no other job "
-                    f"has started; restart the job, and turn off spark.speculation if this happens often"
+                    f"the task of {name} failed {ATTEMPTS} times, although no other job has started: {text}; look for "
+                    f"copies from spark.speculation or tasks of an earlier run, and restart the job"
                 )
             raise transaction_error(self._settings, name, error, seconds)
         self._output.topics.adapt_to(error)

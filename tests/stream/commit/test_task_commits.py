@@ -254,7 +254,7 @@ def test_a_task_that_is_fenced_again_and_again_does_not_blame_another_job(job, b
     run = job.start("tasks")
     with monkeypatch.context() as patch:
         patch.setattr(failpoints, "reach", fence)
-        with pytest.raises(TocsinError, match="was fenced in the last of 4 failed attempts, although no other job"):
+        with pytest.raises(TocsinError, match="failed 4 times, although no other job has started"):
             run.batch()
     job.start("tasks").batch()
     job.assert_delivered_once()
