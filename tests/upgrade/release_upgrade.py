@@ -10,9 +10,10 @@ import signal
 import time
 
 import pytest
+from confluent_kafka import Producer
 
 from benchmarks.support.releases import RELEASED_COMMITS, check_out, job_command
-from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
+from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, quiet
 from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tests.support.waiting import wait_for
 
@@ -99,14 +100,18 @@ def test_a_killed_job_of_a_release_resumes_on_the_present_code(commit_id, releas
         job.clean_up()
 
 
-def publish_loads(client, loads):
-    """Publish pairs of a load and its age in seconds to one partition, for each of several hosts."""
+def publish_loads(broker, topic, loads):
+    """Publish pairs of a load and its age in seconds to one partition, for each of several hosts.
+
+    They form one record batch, so that no micro-batch ends among them.
+    """
     now = int(time.time())
+    producer = Producer(quiet(broker.bootstrap_servers) | {"linger.ms": 60_000})
     for load, age in loads:
         for host in range(HOSTS):
             value = json.dumps({"host": host, "load": load})
-            client.producer.produce(client.topics.events, value, partition=0, timestamp=(now - age) * 1000)
-    assert client.producer.flush(60) == 0
+            producer.produce(topic, value, partition=0, timestamp=(now - age) * 1000)
+    assert producer.flush(60) == 0
 
 
 @pytest.mark.parametrize("commit", ["driver", "tasks"])
@@ -124,16 +129,16 @@ def test_the_alert_state_of_a_killed_release_continues(commit_id, release, failp
         start_release(job, release)
         client = Client(broker.bootstrap_servers, job)
         client.subscribe({id_: {"filter": "load > 90", "alert": policy} for id_, policy in policies.items()})
-        publish_loads(client, [(95, 60)])
+        publish_loads(broker, job.topics.events, [(95, 60)])
         wait_for(lambda: client.poll() or len(client.found) == 2 * HOSTS, PATIENCE, "the release sent no alerts")
 
         job.arm(failpoint, signal.SIGKILL)
-        publish_loads(client, [(10, 3600), (96, 30)])
+        publish_loads(broker, job.topics.events, [(10, 3600), (96, 30)])
         assert job.process.wait(PATIENCE) == -signal.SIGKILL
         job.await_gone()
 
         job.start()
-        publish_loads(client, [(97, 10), (20, 0)])
+        publish_loads(broker, job.topics.events, [(97, 10), (20, 0)])
         runs = 2 if commit_id in LATE_EVENTS_END_RUNS else 1
         expected = {"run": ["firing", "resolved"] * runs, "once": ["firing"], "count": ["firing"]}
         total = HOSTS * sum(map(len, expected.values()))
