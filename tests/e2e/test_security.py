@@ -284,7 +284,6 @@ def test_clients_with_the_documented_acls_pause_and_replace_at_once(secured: Sec
         job.catch_up()
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(change, range(4)))
-        job.await_commit_markers()
         job.catch_up()
         with tocsin.Client(settings=job.settings) as client:
             assert [one.paused for one in client.subscriptions()] == [True] * 40 + [False] * 4

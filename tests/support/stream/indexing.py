@@ -116,6 +116,7 @@ class Indexing:
         wait_for(lambda: self.ends.of(self.source) == self.ends.of_all_records(self.source), 30, "no commit markers")
 
     def catch_up(self, at_once=1000):
+        self.await_commit_markers()  # they follow a commit's acknowledgement, and the job waits for them too
         end = self.ends.of(self.source)
         while not self.prepared.progress.reaches(end, 0):
             self.step(dict.fromkeys(end, at_once))

@@ -117,7 +117,6 @@ def test_a_scope_survives_lookups_pausing_export_import_and_replacement(broker, 
         job.start()
         job.catch_up()
         client.pause("body")
-        job.await_commit_markers()
         job.catch_up()
         job.stop()
         assert [(one.scope, one.paused) for one in client.subscriptions()] == [(A, True), (A, False)]

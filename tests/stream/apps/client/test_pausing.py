@@ -95,7 +95,6 @@ def test_four_clients_pause_different_ids_at_once(job, client):
     job.catch_up()
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(pause, shares))
-    job.await_commit_markers()
     job.catch_up()
     assert [one.id for one in client.subscriptions() if not one.paused] == ["s"]
 
@@ -111,7 +110,6 @@ def test_a_pause_is_repeated_if_another_client_aborts_it(job, client, monkeypatc
 
     monkeypatch.setattr(Transactions, "send", send_and_lose_the_id)
     client.pause("s")
-    job.await_commit_markers()
     job.catch_up()
     assert client.get("s").paused
 

@@ -66,7 +66,6 @@ def test_a_tombstone_in_the_wrong_partition_does_not_count_as_a_removal(job):
     job.write("old", None, 1 - home)
     with tocsin.Client(settings=job.settings) as client:
         client.replace({"new": "a = 2"})
-    job.await_commit_markers()
     job.catch_up()
     assert job.filters() == {"new": "a = 2"}
 
@@ -186,7 +185,6 @@ def test_replacements_of_different_prefixes_all_succeed_and_spare_other_ids(job,
     job.write("unread", "a = 1")
     with ThreadPoolExecutor(3) as pool:
         assert list(pool.map(replace, prefixes)) == [tocsin.Replacement(1, 0, 1, 1)] * 3
-    job.await_commit_markers()
     job.catch_up()
     replaced = {prefix + name for prefix in prefixes for name in ("new", "same")}
     assert job.filters().keys() == {"team10/old", "team1", "unread", *replaced}
@@ -211,7 +209,6 @@ def test_an_aborted_replacement_is_repeated_unless_another_has_changed_its_ids(j
     overtake_with("a/inner/")
     with pytest.raises(tocsin.ConflictError, match="another replacement has changed ids that start with 'a/'"):
         client.replace({"a/second": "a = 1"}, prefix="a/")
-    job.await_commit_markers()
     job.catch_up()
     assert job.filters().keys() == {"a/first", "a/inner/x", "b/x"}
 
