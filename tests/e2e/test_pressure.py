@@ -26,7 +26,8 @@ GROWTH_BYTES = 40_000_000
 encoded, and several times as much as Python objects.
 """
 
-BACKLOG = 6_000
+BACKLOGS = (10_000, 30_000, 100_000)
+"""A job that needs less than two seconds reports no estimate, so a faster machine gets a longer backlog."""
 
 
 class Peak(Watch):
@@ -91,10 +92,12 @@ def test_the_memory_for_a_batch_does_not_grow_with_its_matches(running: tuple[Jo
 
 def test_a_lagging_job_reports_its_catch_up_time(running: tuple[JobUnderTest, Client]) -> None:
     job, client = running
-    client.publish([{"x": -1}] * BACKLOG)
-    client.await_committed(job.events_group, job.topics.events)
-    lines = [json.loads(line) for line in Path(job.settings.job.metrics_file or "").read_text().splitlines()]
-    lagging = [line for line in lines if line["lag"] and line["catch_up_seconds"] is not None]
+    for backlog in BACKLOGS:
+        client.publish([{"x": -1}] * backlog)
+        client.await_committed(job.events_group, job.topics.events)
+        lines = [json.loads(line) for line in Path(job.settings.job.metrics_file or "").read_text().splitlines()]
+        if lagging := [line for line in lines if line["lag"] and line["catch_up_seconds"] is not None]:
+            break
     assert lagging
     assert all(line["catch_up_seconds"] > 0 for line in lagging)
 
