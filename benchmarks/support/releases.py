@@ -23,6 +23,7 @@ RELEASED_COMMITS = {
     "f96f0818": "0.4.0",
     "fbbf0718": "0.5.0",
     "61d05308": "0.6.0",
+    "5a8af5b9": "0.7.0",
 }
 """Every released commit and its version, oldest first. The tests of compatibility and of upgrades cover them all."""
 
