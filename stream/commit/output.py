@@ -39,7 +39,6 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import partial
 from itertools import accumulate
 from typing import NamedTuple
 
@@ -59,10 +58,11 @@ from tocsin.stream.commit.producer import (
     ATTEMPTS,
     LONG_PAUSE_SECONDS,
     REQUEST_SECONDS,
+    Transaction,
     TransactionalProducer,
     call_with_retries,
 )
-from tocsin.stream.commit.record_writer import OVERLAP_BYTES, ROWS_PER_POLL
+from tocsin.stream.commit.record_writer import OVERLAP_BYTES, ROWS_PER_POLL, RecordWriter
 from tocsin.stream.commit.transaction_errors import FENCED, TOO_LARGE, describe_output, overdue_error
 from tocsin.stream.kafka.destinations import Demand
 from tocsin.stream.kafka.formats import spool
@@ -198,7 +198,7 @@ class TransactionalOutput(TransactionalProducer):
         TocsinError
             As for `commit`.
         """
-        if not any(self._transact(partial(call_with_retries, self._send_offsets, offsets)) for _ in range(ATTEMPTS)):
+        if not any(self._transact(lambda _: call_with_retries(self._send_offsets, offsets)) for _ in range(ATTEMPTS)):
             raise overdue_error(self._settings, self.name, "the offsets", 0)
         self._record_commit(offsets)
 
@@ -219,9 +219,9 @@ class TransactionalOutput(TransactionalProducer):
         demand, past_retention = self._demands.of_batches(spool.expand(iter(batches))), Counter[str]()
         attempt = _Attempt(TransactionParts(batches, end, *limits), budget.boundary_events, refine)
         while not (parts := attempt.parts).done:
-            if self._commit_part(parts, attempt.spacing, demand, is_last=attempt.failures > 0):
-                letters += self._writer.letters
-                past_retention += self._writer.past_retention
+            if transaction := self._commit_part(parts, attempt.spacing, demand, is_last=attempt.failures > 0):
+                letters += transaction.letters
+                past_retention += transaction.past_retention
                 attempt.failures = 0
                 parts.accept()
             elif parts.is_divisible:
@@ -262,8 +262,10 @@ class TransactionalOutput(TransactionalProducer):
         while True:
             stop = min(max(bisect_right(sizes, sizes[start] + self.budget.limit) - 1, start + 1), len(part))
             size, reached = sizes[stop] - sizes[start], None if progress is None else progress(stop)
-            if self._commit_slice(part[start:stop], size, reached, is_last=failures > 0):
-                letters, start, failures = letters + self._writer.letters, stop, 0
+            if transaction := self._commit_slice(part[start:stop], size, reached, is_last=failures > 0):
+                letters += transaction.letters
+                start = stop
+                failures = 0
                 if stop == len(part):
                     return CommitResult(time.monotonic() - began, letters)
             elif stop - start <= 1 and (failures := failures + 1) == LAST_ATTEMPTS:
@@ -309,26 +311,27 @@ class TransactionalOutput(TransactionalProducer):
         with self._busy:
             self.begin_at({0: self.committed.get(0, 0)})
 
-    def _commit_part(self, parts: TransactionParts, spacing: int, demand: Demand, is_last: bool) -> bool:
-        """Write a part in a transaction of its own. Return False if the brokers were too slow."""
+    def _commit_part(self, parts: TransactionParts, spacing: int, demand: Demand, is_last: bool) -> Transaction | None:
+        """Write a part in a transaction of its own. Return None if the brokers were too slow."""
         batches: Iterator[pa.RecordBatch] = iter(())
 
-        def fill() -> None:
+        def fill(writer: RecordWriter) -> None:
             nonlocal batches
-            self._writer.write_batches(batches := parts.batches(self.budget.limit))  # step 5a
-            self._add_offsets(parts.offsets, parts.size)  # step 5b
+            writer.write_batches(batches := parts.batches(self.budget.limit))  # step 5a
+            self._add_offsets(writer, parts.offsets, parts.size)  # step 5b
 
         with self._busy:
-            if not self._transact(fill, is_last, demand):  # ends with step 5c
+            transaction = self._transact(fill, is_last, demand)  # ends with step 5c
+            if transaction is None:
                 deque(batches, 0)  # a full queue can end the attempt before the end of the part is known
                 events = max(1, distance(self.committed, parts.offsets))
                 self.budget.record_timeout(parts.size, events, parts.is_divisible, spacing)
-                return False
+                return None
             events = distance(self.committed, parts.offsets)
-            self.budget.record_commit(parts.size, time.monotonic() - self._opened_at, self._writer.waited, events)
+            self.budget.record_commit(parts.size, transaction.seconds, transaction.waited, events)
             self._record_commit(parts.offsets)
             self._reach("committed")
-        return True
+        return transaction
 
     def _overdue_part(self, parts: TransactionParts) -> TocsinError:
         places = [(*self._source.locate(slot), offset) for slot, offset in parts.boundary.items()]
@@ -337,39 +340,40 @@ class TransactionalOutput(TransactionalProducer):
 
     def _commit_slice(
         self, rows: Sequence[Row] | pa.Table, size: int, progress: Progress | None, is_last: bool
-    ) -> bool:
-        """Write rows in a transaction of their own. Return False if the brokers were too slow."""
-        if isinstance(rows, pa.Table):
-            batches = rows.to_batches()
-            write, demand = partial(self._writer.write_batches, batches), self._demands.of_batches(batches)
-        else:
-            write, demand = partial(self._writer.write, rows), self._demands.of_rows(rows)
+    ) -> Transaction | None:
+        """Write rows in a transaction of their own. Return None if the brokers were too slow."""
+        batches = rows.to_batches() if isinstance(rows, pa.Table) else None
+        demand = self._demands.of_rows(rows) if batches is None else self._demands.of_batches(batches)
 
-        def fill() -> None:
-            write()
+        def fill(writer: RecordWriter) -> None:
+            if batches is None:
+                writer.write(rows)
+            else:
+                writer.write_batches(batches)
             if progress is not None:
-                self._writer.write([progress.row])
-                self._add_offsets(progress.offsets, size, progress.metadata)
+                writer.write([progress.row])
+                self._add_offsets(writer, progress.offsets, size, progress.metadata)
 
         with self._busy:
-            if not self._transact(fill, is_last, demand):
+            transaction = self._transact(fill, is_last, demand)
+            if transaction is None:
                 self.budget.record_timeout(size)
-                return False
-            self.budget.record_commit(size, time.monotonic() - self._opened_at, self._writer.waited)
+                return None
+            self.budget.record_commit(size, transaction.seconds, transaction.waited)
             if progress is not None:
                 self.metadata = progress.metadata
                 self._record_commit(progress.offsets)
         if progress is not None:
             self._reach("committed")
-        return True
+        return transaction
 
     def _reach(self, place: str) -> None:
         failpoints.reach(f"{self._query}.{place}")
 
-    def _add_offsets(self, end: Offsets, size: int, metadata: str = "") -> None:
+    def _add_offsets(self, writer: RecordWriter, end: Offsets, size: int, metadata: str = "") -> None:
         """Add offsets to a transaction whose rows are written, and have ``size`` bytes."""
         if size > OVERLAP_BYTES or self.budget.recent_cause:
-            self._writer.flush()
+            writer.flush()
         self._reach("produced")
         log_step("%s: produced %d bytes; adding the offsets %s", self.name, size, end)
         call_with_retries(self._send_offsets, end, metadata)

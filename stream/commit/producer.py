@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
-from typing import Any
+from typing import Any, NamedTuple
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
@@ -33,6 +33,15 @@ LONG_PAUSE_SECONDS = 3600.0
 """After this long without a commit, another job may have run and its offsets may have expired since."""
 
 
+class Transaction(NamedTuple):
+    """A committed transaction: its duration in seconds, and the final values of its `RecordWriter`'s attributes."""
+
+    seconds: float
+    waited: float
+    letters: Counter[tuple[str, str]]
+    past_retention: Counter[str]
+
+
 class TransactionalProducer:
     """The base of `tocsin.stream.commit.output.TransactionalOutput`, which describes the parameters and attributes."""
 
@@ -49,7 +58,6 @@ class TransactionalProducer:
         self.budget = TransactionBudget.of(settings)
         self._settings = settings
         self._source = SourceTopics.of(source)
-        self._opened_at = 0.0
         self._create_producer()
         self._committed_at = time.time()  # unlike the monotonic clock, this advances while the host is suspended
         with ExitStack() as opened:
@@ -85,7 +93,8 @@ class TransactionalProducer:
         reports = FailedRecords()
         callbacks = reports.configuration(self.topics) | {"throttle_cb": self.budget.on_throttle}
         self._producer = Producer(self.topics.producer | callbacks)
-        self._writer = RecordWriter(self._settings, self.topics, self._producer, reports)
+        # Hidden from subclasses, which could keep it beyond the next replacement. `_transact` lends it to them.
+        self.__writer = RecordWriter(self._settings, self.topics, self._producer, reports)
 
     def _record_commit(self, offsets: Offsets) -> None:
         """Only offsets postpone `keep_alive`: they would expire although transactions without them continue."""
@@ -94,32 +103,35 @@ class TransactionalProducer:
         if 0 in offsets:
             self._stored_metadata = self.metadata
 
-    def _transact(self, fill: Callable[[], None], is_last: bool = False, demand: Demand = NO_DEMAND) -> bool:
+    def _transact(
+        self, fill: Callable[[RecordWriter], object], is_last: bool = False, demand: Demand = NO_DEMAND
+    ) -> Transaction | None:
         """Run ``fill`` in a transaction and commit it, retrying if Kafka requires an abort or a destination has failed.
 
-        Return False if it was aborted because the brokers were too slow. ``is_last`` gives them more time.
+        Each attempt can have another producer, so ``fill`` receives a writer that is valid only during that call.
+        Return None if it was aborted because the brokers were too slow. ``is_last`` gives them more time.
         """
         attempt = 0
         while True:
             self._prepare(demand)
-            began = self._opened_at = time.monotonic()
-            writer = self._writer
+            began = time.monotonic()
+            writer = self.__writer
             writer.letters, writer.past_retention = Counter(), Counter()
             writer.begin(self.budget.deadline(began, is_last))
             try:
                 self._producer.begin_transaction()
                 log_step("%s: began a transaction", self.name)
-                fill()
+                fill(writer)
                 writer.flush()
                 call_with_retries(self._producer.commit_transaction, REQUEST_SECONDS)
             except Overdue:
                 self._abort(began, has_queued_records=True)
-                return False
+                return None
             except KafkaException as exception:
                 error = cause_of(self._producer, exception.args[0])
                 if self.budget.is_quota_timeout(error, time.monotonic() - began):
                     self._replace_producer(began)
-                    return False
+                    return None
                 if error.code() not in FENCED and (blamed := writer.blame()):
                     self.topics.destinations.blame(blamed)  # bounds these attempts
                     self._abort(began, has_queued_records=True)
@@ -138,15 +150,15 @@ class TransactionalProducer:
             else:
                 log_step("%s: committed the transaction", self.name)
                 self.topics.destinations.forgive()
-                return True
+                return Transaction(time.monotonic() - began, writer.waited, writer.letters, writer.past_retention)
 
     def _prepare(self, demand: Demand) -> None:
         """Describe the destinations and wait for their leaders, while no transaction is open."""
         try:
-            self._writer.checks.prepare(demand)
-            if self._writer.checks.is_producer_outdated:
+            self.__writer.checks.prepare(demand)
+            if self.__writer.checks.is_producer_outdated:
                 self._replace_producer(time.monotonic())
-                self._writer.checks.prepare(demand)
+                self.__writer.checks.prepare(demand)
         except KafkaException as exception:
             raise transaction_error(self._settings, self.name, exception.args[0], 0.0) from exception
 
@@ -212,7 +224,7 @@ class TransactionalProducer:
         record, which the coordinator rejects before it is written.
         """
         self._producer.begin_transaction()
-        self._writer.send(self._settings.topics.dead_letters, b"", b"", [])
+        self.__writer.send(self._settings.topics.dead_letters, b"", b"", [])
         self._producer.flush(REQUEST_SECONDS)
         call_with_retries(self._producer.abort_transaction, REQUEST_SECONDS)
 

@@ -41,7 +41,7 @@ def output_with(broker):
         if topic_config:
             set_topic_config(broker.bootstrap_servers, settings.topics.notifications, *topic_config)
         outputs.append(output := TransactionalOutput(settings, "events", settings.topics.events, PARTITIONS))
-        assert (output._writer._bulk is not None) == bulk
+        assert (output._TransactionalProducer__writer._bulk is not None) == bulk
         return output
 
     yield create
@@ -168,7 +168,7 @@ def test_a_fenced_producer_writes_nothing(output_with, bulk):
             time.sleep(0.01)
 
     with pytest.raises(TocsinError, match="has taken over and fenced this one"):
-        output._transact(lambda: output._writer.write_batches(fenced_midway()))
+        output._transact(lambda writer: writer.write_batches(fenced_midway()))
     assert committed(output) == [[]] * PARTITIONS
 
 

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import msgspec
 import pyarrow as pa
 import pytest
+from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AclOperation, AdminClient, NewTopic, ResourceType
 
 import tocsin
@@ -21,19 +22,21 @@ from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.routing import Record, as_record, draw_records
 from tests.support.waiting import wait_for
 from tocsin.stream.apps.client.reading.dead_letters import decode_dead_letter
+from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.commit import task_output
 from tocsin.stream.commit.budget import SLOW
-from tocsin.stream.commit.output import TransactionalOutput
+from tocsin.stream.commit.output import Progress, TransactionalOutput
 from tocsin.stream.commit.record_writer import RecordWriter
 from tocsin.stream.commit.run_claim import RunClaim
 from tocsin.stream.kafka import destinations
 from tocsin.stream.kafka.destinations import Demand
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.rows import Kind
+from tocsin.stream.kafka.formats.transaction_parts import rows_of
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.producer import Producer
 from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
-from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.kafka.topics import create_alert_topic, ensure_state_topic, ensure_topics
 from tocsin.stream.queries.task_commits import TaskCommits
 
 NOW = time.time_ns() // 1_000_000
@@ -41,17 +44,22 @@ DAY = 86_400_000  # the tests may run hours after they were collected
 
 
 class Router:
-    """The producer of a job whose tenants have a prefix. With ``job.commit = "tasks"``, one task commits."""
+    """The producer of a job whose tenants have a prefix. It commits by one of the `ROUTES`."""
 
-    def __init__(self, servers, *overrides, forwards=True):
-        settings = settings_of_its_own(
-            SimpleNamespace(bootstrap_servers=servers), *["job.emit=forward"] * forwards, *overrides
+    def __init__(self, servers, route="driver", *overrides, forwards=True):
+        overrides = (
+            f"job.commit={'tasks' if route == 'tasks' else 'driver'}",
+            *["job.emit=forward"] * forwards,
+            *overrides,
         )
+        settings = settings_of_its_own(SimpleNamespace(bootstrap_servers=servers), *overrides)
+        self.route = route
         self.prefix, self.servers = f"{settings.job.name}.", servers
         topics = msgspec.structs.replace(settings.topics, outputs=f"{self.prefix}*", unmatched=f"{self.prefix}rest")
         self.settings = msgspec.structs.replace(settings, topics=topics)
         self.admin, self.offset = AdminClient({"bootstrap.servers": servers}), 0
         ensure_topics(self.settings)
+        ensure_state_topic(self.settings)
 
     def start(self, kafka=None):
         settings = msgspec.structs.replace(self.settings, kafka=kafka or self.settings.kafka)
@@ -83,10 +91,16 @@ class Router:
 
     def commit(self, *batches):
         self.offset += sum(batch.num_rows for batch in batches)
-        if self.tasks is None:
-            result = self.output.commit(batches, {0: self.offset})
+        end = {0: self.offset}
+        if self.route == "driver":
+            result = self.output.commit(batches, end)
+        elif self.route == "tasks":
+            _, result = self.tasks.commit(SimpleNamespace(each=partial(self._passes, batches)), end)
+        elif self.route == "table":
+            result = self.output.commit_at(pa.Table.from_batches(batches), None)
         else:
-            _, result = self.tasks.commit(SimpleNamespace(each=partial(self._passes, batches)), {0: self.offset})
+            progress = Progress((Kind.STATE, b"position", b"1"), end, f"at {self.offset}")
+            result = self.output.commit_at([row for batch in batches for row in rows_of(batch)], lambda _: progress)
         self.past_retention = result.past_retention
         return {reason: count for (_, reason), count in result.dead_letters.items()}
 
@@ -121,12 +135,16 @@ class Router:
         )
 
 
-MODES = ["job.commit=driver", pytest.param("job.commit=tasks", marks=pytest.mark.exhaustive)]
+MODES = ["driver", pytest.param("tasks", marks=pytest.mark.exhaustive)]
+"""The routes of events."""
+
+ROUTES = [*MODES, "rows", pytest.param("table", marks=pytest.mark.exhaustive)]
+"""Alerts, their log and the state are committed as rows or as a table."""
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_each_destination_gets_what_it_accepts_and_a_replay_reaches_only_the_one_that_failed(broker, mode):
-    router, noise = Router(broker.bootstrap_servers, mode), random.Random(0).randbytes
+@pytest.mark.parametrize("route", ROUTES)
+def test_each_destination_gets_what_it_accepts_and_a_replay_reaches_only_the_one_that_failed(broker, route):
+    router, noise = Router(broker.bootstrap_servers, route), random.Random(0).randbytes
     recent, small = {"message.timestamp.before.max.ms": str(DAY)}, {"max.message.bytes": "2000"}
     router.create(all={}, recent=recent, small=small, compacted={"cleanup.policy": "compact"})
     old, large = Record(b"old", b"1", (), NOW - 2 * DAY), Record(b"large", noise(3000), (), NOW + 1000)
@@ -155,9 +173,9 @@ def test_each_destination_gets_what_it_accepts_and_a_replay_reaches_only_the_one
     assert committed(router.settings, router.settings.topics.events) == []
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_a_destination_that_changes_while_the_job_runs_stops_no_other(broker, mode):
-    router = Router(broker.bootstrap_servers, mode)
+@pytest.mark.parametrize("route", ROUTES)
+def test_a_destination_that_changes_while_the_job_runs_stops_no_other(broker, route):
+    router = Router(broker.bootstrap_servers, route)
     router.create(stays={}, deleted={}, shrinks={})
     sent = [Record(b"k", random.Random(n).randbytes(3000), (), NOW + n) for n in range(4)]
     names = ["deleted", "shrinks", "stays"]
@@ -173,8 +191,9 @@ def test_a_destination_that_changes_while_the_job_runs_stops_no_other(broker, mo
     assert [router.read(name) for name in names] == [sent[2:], [*sent[:2], sent[3]], sent]
 
 
-def test_a_destination_that_returns_while_its_transaction_is_given_up_stops_no_other(broker, monkeypatch):
-    router, blame = Router(broker.bootstrap_servers, "job.commit=driver"), RecordWriter.blame
+@pytest.mark.parametrize("route", ROUTES)
+def test_a_destination_that_returns_while_its_transaction_is_given_up_stops_no_other(broker, monkeypatch, route):
+    router, blame = Router(broker.bootstrap_servers, route), RecordWriter.blame
     router.create(stays={}, returns={})
     sent = [Record(b"k", b"v", (), NOW)]
 
@@ -199,11 +218,11 @@ def lasting_descriptions(monkeypatch):
     monkeypatch.setattr(destinations, "LIMITS_SECONDS", 3600)
 
 
-@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.usefixtures("lasting_descriptions")
-def test_a_transaction_that_could_add_no_partition_is_repeated(broker, mode):
+def test_a_transaction_that_could_add_no_partition_is_repeated(broker, route):
     """The brokers know nothing of such a transaction, and refuse to abort it."""
-    router = Router(broker.bootstrap_servers, mode)
+    router = Router(broker.bootstrap_servers, route)
     router.create(stays={}, deleted={})
     sent = [Record(b"k", b"v", (), NOW + n) for n in range(2)]
     with router.start():
@@ -214,11 +233,11 @@ def test_a_transaction_that_could_add_no_partition_is_repeated(broker, mode):
     assert router.read("stays") == sent
 
 
-@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.parametrize("is_noticed", [True, False], ids=["before the transaction", "in the transaction"])
 @pytest.mark.usefixtures("lasting_descriptions")
-def test_a_destination_that_returns_with_fewer_partitions_gets_its_records(broker, monkeypatch, mode, is_noticed):
-    router = Router(broker.bootstrap_servers, mode)
+def test_a_destination_that_returns_with_fewer_partitions_gets_its_records(broker, monkeypatch, route, is_noticed):
+    router = Router(broker.bootstrap_servers, route)
     router.create(8, stays={}, returns={})
     sent = [Record(b"k%d" % n, b"v", (), NOW + n) for n in range(40)]
     with router.start():
@@ -229,6 +248,39 @@ def test_a_destination_that_returns_with_fewer_partitions_gets_its_records(broke
             monkeypatch.setattr(destinations, "DESCRIPTION_SECONDS", 0)
         assert router.forward(["returns", "stays"], sent[20:]) == {}
     assert (router.read("returns"), router.read("stays")) == (sent[20:], sent)
+
+
+@pytest.mark.usefixtures("lasting_descriptions")
+def test_a_tenant_may_delete_and_recreate_the_topic_of_its_alerts(broker):
+    router = Router(broker.bootstrap_servers, "rows", forwards=False)
+    router.create(stays={}, returns={})
+    topics = [router.prefix + name for name in ("returns", "stays")]
+    values = [msgspec.msgpack.encode((topic, [], b"{}")) for topic in topics]
+    alerts = rows.record_batch(Kind.NOTIFICATION_WITH_TOPIC, [b"s", b"t"], values)
+    with router.start():
+        assert router.commit(alerts) == {}
+        router.delete("returns")
+        assert router.commit(alerts) == {"destination.missing": 1}
+        router.create(returns={})
+        assert router.commit(alerts) == {}
+    assert [len(committed(router.settings, topic)) for topic in topics] == [1, 3]
+
+
+@pytest.mark.parametrize(
+    ("route", "kind", "topic_of"), [("table", Kind.STATE, state_topic_of), ("rows", Kind.ALERT_LOG, alert_topic_of)]
+)
+def test_the_jobs_own_topics_are_written_once_by_a_replaced_producer(broker, monkeypatch, route, kind, topic_of):
+    def fail_once(writer):
+        monkeypatch.undo()
+        writer.flush()
+        raise KafkaException(KafkaError(KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER, fatal=True))
+
+    router = Router(broker.bootstrap_servers, route, forwards=False)
+    create_alert_topic(router.settings)
+    with router.start():
+        monkeypatch.setattr(RecordWriter, "flush", fail_once)
+        assert router.commit(rows.record_batch(kind, [b"a", b"b"], [b"1", b"2"])) == {}
+    assert [record.key() for record in committed(router.settings, topic_of(router.settings))] == [b"a", b"b"]
 
 
 @pytest.fixture
@@ -252,10 +304,10 @@ def steps(monkeypatch):
     return seen
 
 
-@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.usefixtures("lasting_descriptions")
-def test_destinations_are_described_together_and_before_the_transaction(broker, steps, mode):
-    router, sent = Router(broker.bootstrap_servers, mode), [Record(b"k", b"v", (), NOW)]
+def test_destinations_are_described_together_and_before_the_transaction(broker, steps, route):
+    router, sent = Router(broker.bootstrap_servers, route), [Record(b"k", b"v", (), NOW)]
     router.create(sound={})
     names = ["sound", *(f"missing-{number}" for number in range(300))]
     with router.start():
@@ -268,7 +320,7 @@ def test_destinations_are_described_together_and_before_the_transaction(broker, 
 @pytest.mark.usefixtures("lasting_descriptions")
 def test_a_task_commits_before_it_describes_a_further_destination(broker, steps, monkeypatch):
     monkeypatch.setattr(task_output, "HELD_BYTES", 0)
-    router, sent = Router(broker.bootstrap_servers, "job.commit=tasks"), Record(b"k", b"v", (), NOW)
+    router, sent = Router(broker.bootstrap_servers, "tasks"), Record(b"k", b"v", (), NOW)
     router.create(a={}, b={})
 
     def to(name):
@@ -282,9 +334,9 @@ def test_a_task_commits_before_it_describes_a_further_destination(broker, steps,
     assert (router.read("a"), router.read("b")) == ([sent, sent], [sent])
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_records_that_are_older_than_their_destinations_retention_are_counted(broker, mode):
-    router, day = Router(broker.bootstrap_servers, mode), {"retention.ms": str(DAY)}
+@pytest.mark.parametrize("route", MODES)
+def test_records_that_are_older_than_their_destinations_retention_are_counted(broker, route):
+    router, day = Router(broker.bootstrap_servers, route), {"retention.ms": str(DAY)}
     router.create(
         short=day,
         small=day | {"max.message.bytes": "2000"},
@@ -329,7 +381,7 @@ def test_the_first_unmatched_record_after_a_repair_is_placed_like_java(broker):
 
 
 def test_stored_subscriptions_mix_no_alerts_with_records_and_the_ids_header_cannot_be_forged(broker):
-    router = Router(broker.bootstrap_servers, "notifications.ids_header=ids")
+    router = Router(broker.bootstrap_servers, "driver", "notifications.ids_header=ids")
     router.create(a={})
     with router.start():
         assert router.forward(["a", "rest"], [Record(b"k", b"", (("ids", b"x"), ("h", b"1")), NOW)], b'["s"]') == {
@@ -344,8 +396,8 @@ def test_stored_subscriptions_mix_no_alerts_with_records_and_the_ids_header_cann
 @pytest.mark.exhaustive
 def test_a_denied_destination_or_one_with_a_hidden_limit_stops_no_other(tmp_path):
     with secure_broker(tmp_path) as secured:
-        for mode in ("job.commit=driver", "job.commit=tasks"):
-            router = Router(secured.plain, mode)
+        for route in ("driver", "tasks", "rows", "table"):
+            router = Router(secured.plain, route)
             name, prefix = router.settings.job.name, router.prefix
             router.create(open={}, hidden={}, described={}, revoked={}, small={"max.message.bytes": "2000"})
             rules = [

@@ -111,7 +111,7 @@ def test_a_job_whose_id_expired_does_not_fence_its_successor(
     await_expiry(settings, zombie)
     successor = start()
     successor._producer.begin_transaction()  # an id with an open transaction does not expire
-    successor._writer.send(settings.topics.notifications, b"successor", b"{}", [])
+    successor._producer.produce(settings.topics.notifications, b"{}", b"successor")
     assert successor._producer.flush(PATIENCE) == 0
     with pytest.raises(TocsinError, match=FENCED):
         commit(zombie, 2, *keys)

@@ -28,7 +28,7 @@ def test_fencing_is_reported_when_a_send_fails(broker: BrokerAddress) -> None:
     output = TransactionalOutput(settings, "events", settings.topics.events, 1)
     try:
         output._producer.begin_transaction()
-        output._writer.send(settings.topics.notifications, b"key", b"before", [])
+        output._producer.produce(settings.topics.notifications, b"before", b"key")
         assert output._producer.flush(PATIENCE) == 0
         other = Producer({"bootstrap.servers": broker.bootstrap_servers, "transactional.id": output.name})
         other.init_transactions(PATIENCE)
@@ -93,5 +93,5 @@ def test_a_token_that_is_not_committed_yet_is_no_successor(broker):
 def _send_for_long(output: TransactionalOutput, topic: str) -> None:
     until = time.monotonic() + PATIENCE
     while time.monotonic() < until:
-        output._writer.send(topic, b"key", b"after", [])
+        output._producer.produce(topic, b"after", b"key")
         time.sleep(0.01)
