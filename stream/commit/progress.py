@@ -10,7 +10,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets, covers
 
 MAX_DRIVER_RECORDS = 1_000
-"""The driver indexes at most this many offsets of the subscriptions topic at once. More are worth a Spark job."""
+"""Up to this many offsets of the subscriptions topic are never worth a Spark job. `DriverLimit` decides on more."""
 
 
 class Stopping(Exception):

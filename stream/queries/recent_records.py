@@ -36,7 +36,6 @@ class RecentRecords:
     def __init__(self, settings: Settings, ends: clients.BrokerMetadata) -> None:
         self._topic, self._ends = settings.topics.subscriptions, ends
         self.batch_records = settings.job.max_subscriptions_per_batch
-        self._max_records = min(MAX_DRIVER_RECORDS, self.batch_records)
         prefetch = {"queued.max.messages.kbytes": 4 * MAX_BYTES // 1024}
         self._configuration = clients.reader(settings) | prefetch | {"auto.offset.reset": "error"}
         self._reader: PartitionReader | None = None
@@ -51,10 +50,13 @@ class RecentRecords:
         except TocsinError:
             return None
 
-    def read(self, start: Offsets, end: Offsets) -> pa.RecordBatch | None:
-        """Return the committed records between two positions by partition, or None if they are many or unreadable."""
+    def read(self, start: Offsets, end: Offsets, limit: int) -> pa.RecordBatch | None:
+        """Return the committed records between two positions by partition, or None if they are unreadable.
+
+        The result is also None for more than ``limit`` offsets, a micro-batch or `MAX_BYTES`.
+        """
         records = None
-        if distance(start, end) <= self._max_records:
+        if distance(start, end) <= min(limit, self.batch_records):
             with suppress(TocsinError, KafkaException), deadline.within(TIMEOUT_SECONDS):
                 records = self._read(start, end)
         if records is None:
@@ -73,7 +75,7 @@ class RecentRecords:
             self.close()
             self._reader = PartitionReader(self._configuration, self._by_key(start))
         records, size = self._ahead, sum(map(_size, self._ahead))
-        for more in self._reader.read_to(self._by_key(end), TIMEOUT_SECONDS, self._max_records):
+        for more in self._reader.read_to(self._by_key(end), TIMEOUT_SECONDS, MAX_DRIVER_RECORDS):
             records += more
             size += sum(map(_size, more))
             if size > MAX_BYTES:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
-from time import monotonic, perf_counter_ns
+from time import monotonic, perf_counter, perf_counter_ns
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -24,6 +24,7 @@ from tocsin.stream.kafka.formats import rows, spool
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.formats.transaction_parts import separate_dead_letters
 from tocsin.stream.queries.batches import QueryBatches
+from tocsin.stream.queries.driver_limit import DriverLimit
 from tocsin.stream.queries.indexing_watch import IndexingWatch
 from tocsin.stream.queries.recent_records import RecentRecords
 from tocsin.stream.queries.wait_limit import WaitLimit
@@ -67,6 +68,7 @@ class SubscriptionBatches(QueryBatches):
     wait_limit: WaitLimit | None
     driver_spool: str
     cleaner: spool.Cleaner = field(default_factory=spool.Cleaner)
+    limit: DriverLimit = field(default_factory=DriverLimit)
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Index one micro-batch; safe to run again."""
@@ -102,8 +104,10 @@ class SubscriptionBatches(QueryBatches):
                 changed = monotonic()
 
     def _run_on_driver(self, end: Offsets, task: indexer.IndexTask, watch: IndexingWatch) -> Rows | None:
-        records = self.recent.read(self._start_of(end), end)
+        started = perf_counter()
+        records = self.recent.read(self._start_of(end), end, self.limit.records)
         if records is None:
+            self.limit.note_declined(perf_counter())
             return None
         self.cleaner.clear(task.spool.folder)
         own = msgspec.structs.replace(task.spool, folder=self.driver_spool or task.spool.folder)
@@ -111,6 +115,7 @@ class SubscriptionBatches(QueryBatches):
         spool.clear(own.folder)
         watch.follow_tasks(own.folder)
         results = list(indexer.index_together(task, records))
+        self.limit.note_driver_step(records.num_rows, perf_counter() - started)
         has_failed = rows.values_of(results, Kind.FAILED) or rows.values_of(results, Kind.POSTPONED)
         return None if has_failed else results  # a pass through the workers retries or reports it
 
@@ -128,9 +133,12 @@ class SubscriptionBatches(QueryBatches):
             cores = frame.sparkSession.sparkContext.defaultParallelism
             return map_partitions(frame.coalesce(max(1, cores - 1)), partial(indexer.index_partitions, task))
 
-        return pass_through_workers(
+        results = pass_through_workers(
             frame, lambda: self.reread.frame(frame.sparkSession, batch, end), plan, self.progress, self.say
         )
+        counts = rows.total_counts(results)
+        self.limit.note_spark_step(counts.records, counts.index_ns / 1e9, perf_counter())
+        return results
 
     def _start_of(self, end: Offsets) -> Offsets:
         """Return the offsets below which the records are indexed and their dead letters are committed."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import chain, groupby, pairwise
+from time import thread_time_ns
 from typing import Any, cast
 
 import msgspec
@@ -208,6 +209,7 @@ def _concatenate(batches: list[pa.RecordBatch]) -> pa.RecordBatch:
 
 
 def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    started = thread_time_ns()
     changes, progress = Changes(), TaskProgress(task.spool.folder)
     unread = _join_batches((_skip_below(task.start, batch) for batch in batches), progress.advance)
     yield from spool.spill(task.spool, (row for batch in unread for row in _read_batch(task, batch, changes, progress)))
@@ -221,6 +223,7 @@ def _index(task: IndexTask, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.Re
     yield from spool.spill(task.spool, changes.as_rows(progress.advance))
     progress.finish()
     yield from _warn_of_odd_bounds(changes.latest)
+    changes.counts.index_ns = thread_time_ns() - started
     yield rows.struct_row(Kind.COUNTS, changes.counts)
 
 

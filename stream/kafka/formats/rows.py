@@ -95,7 +95,7 @@ SPARK_SCHEMA = "kind byte, key binary, value binary"
 
 
 class Counts(msgspec.Struct):
-    """A task's counters for the metrics. Times are wall-clock nanoseconds, but ratification's is CPU time."""
+    """A task's counters. Times are nanoseconds: CPU time for ratification and indexing, otherwise wall-clock time."""
 
     records: int = 0
     matches: int = 0
@@ -111,6 +111,7 @@ class Counts(msgspec.Struct):
     ratification_probes: int = 0
     unmatched: int = 0
     read_ns: int = 0
+    index_ns: int = 0
 
     def add(self, other: Counts) -> None:
         """Add another task's counts to these."""

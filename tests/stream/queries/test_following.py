@@ -21,7 +21,7 @@ from tocsin.stream.kafka.formats import rows
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.monitoring.status import status_of
-from tocsin.stream.queries import recent_records, subscription_query
+from tocsin.stream.queries import driver_limit, recent_records, subscription_query
 from tocsin.stream.queries.query_plans import QueryPlans
 from tocsin.stream.workers import indexer
 
@@ -141,6 +141,27 @@ def test_too_much_is_left_to_spark_whose_micro_batch_overlaps_what_was_followed(
     assert job.dead_letters() == [("bad", "filter.syntax")]
     assert latest(job.index).absorbed == {0: 3, 1: 1}
     assert latest(job.index).segments[-1].segment.count == 1
+
+
+def test_after_a_slower_spark_job_the_driver_takes_more_records_but_no_more_bytes(job, monkeypatch):
+    def replace_all(text):
+        for id_ in "abcd":
+            job.write(id_, text)
+
+    monkeypatch.setattr(driver_limit, "MAX_DRIVER_RECORDS", 2)
+    monkeypatch.setattr(subscription_query, "perf_counter", count(0, 0.25).__next__)
+    monkeypatch.setattr(indexer, "thread_time_ns", count().__next__)
+    replace_all("v = 0")
+    job.start()
+    job.batch(job.frame({}))
+    replace_all("v = 1")
+    follow_once(job)
+    assert job.filters() == dict.fromkeys("abcd", "v = 1")
+    assert job.handler.limit.records > 4
+    replace_all("v = 2")
+    monkeypatch.setattr(recent_records, "MAX_BYTES", 50)
+    follow_once(job)
+    assert job.filters() == dict.fromkeys("abcd", "v = 1")
 
 
 def test_following_waits_for_a_checkpoint_that_is_a_whole_micro_batch_behind(job):
