@@ -155,5 +155,12 @@ def _measure_under_updates(scale: float) -> Iterator[latency.Row]:
     options = latency.parse_options([])
     options.size, options.import_size = round(20_000 * scale), round(100_000 * scale)
     options.seconds = options.warm_up = max(20 * scale, 2)
-    yield from latency.measure("default", options, (0, 200), None)
+    yield from latency.measure("default", options, (0, 200, 2_000), None)
     yield from latency.measure(LIMITED_WAIT, options, (), None, LIMITED_WAIT)
+    options.import_size = 0
+    options.workers = 8
+    yield from latency.measure("eight workers", options, (200,), None)
+    options.workers = None
+    options.size = round(1_000_000 * scale)
+    options.replaced = options.size // 4
+    yield from latency.measure(f"{options.size:,} subscriptions, a quarter replaced", options, (200,), None)

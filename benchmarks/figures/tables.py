@@ -160,13 +160,17 @@ def _updates(figures: Figures) -> str:
 
 
 def _under_updates(rows: Sequence[LatencyRow]) -> str:
-    lines = [[_describe_phase(row), *map(format_rounded, (row.seconds, row.p50, row.p99))] for row in rows]
-    return format_figures(["Phase", "Seconds", "p50, ms", "p99, ms"], lines)
+    lines = [
+        [_describe_phase(row), *map(format_rounded, (row.seconds, row.p50, row.p99)), row.step_kilobytes]
+        for row in rows
+    ]
+    return format_figures(["Phase", "Seconds", "p50, ms", "p99, ms", "A step, kB"], lines)
 
 
 def _describe_phase(row: LatencyRow) -> str:
     phase = f"{row.phase} subscriptions" if row.phase.startswith("import") else row.phase
-    return phase.capitalize() + (f", `{LIMITED_WAIT}`" if row.contender == LIMITED_WAIT else "")
+    suffixes = {"default": "", LIMITED_WAIT: f", `{LIMITED_WAIT}`"}
+    return phase.capitalize() + suffixes.get(row.contender, f", {row.contender}")
 
 
 def _one_subscriber(rows: Sequence[Row]) -> str:

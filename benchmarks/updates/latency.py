@@ -4,18 +4,21 @@ Workload: the nine kinds of `benchmarks.workloads.saved_searches` in turn, seed 
 every event matches. The broker, the job and the generator share the machine. Events arrive at ``--rate`` throughout.
 Latency runs from an event's publication to the arrival of its first notification.
 
-* For each of ``--updates``, that many subscriptions per second are replaced for ``--seconds``.
+* First ``--replaced`` random subscriptions are replaced, as in a job that has run for a while.
+* For each of ``--updates``, that many subscriptions per second are replaced for ``--seconds``. The bytes of a step are
+  those of its manifest, segments and deletion files, without merges.
 * Then ``--import-size`` new ones are published at once. The events count until these are indexed.
 * The present code repeats the import with ``subscriptions.max_wait_seconds`` set to ``--max-wait``.
 
-Command: ``python -m benchmarks.updates.latency [--size 20000] [--updates 0 20 200] [--import-size 100000]
-[--release 0.5.0]``
+Command: ``python -m benchmarks.updates.latency [--size 20000] [--replaced 0] [--updates 0 20 200 2000] [--workers 8]
+[--import-size 100000] [--release 0.5.0]``
 """
 
 from __future__ import annotations
 
 import argparse
 import itertools
+import random
 import sys
 import tempfile
 import time
@@ -34,6 +37,7 @@ from benchmarks.support import command
 from benchmarks.support.releases import RELEASES
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.tables import format_figures
+from benchmarks.updates.step_bytes import mean_step_bytes
 from benchmarks.workloads.saved_searches import KINDS, SavedSearches
 from tocsin.index.segments.manifest import latest
 from tocsin.stream.base.common.offsets import covers
@@ -57,6 +61,12 @@ class Row(msgspec.Struct):
     p99: float
     longest: float
     wait: float
+    step_bytes: float | None = None
+
+    @property
+    def step_kilobytes(self) -> str:
+        """The mean size of a step of updates, as a table's cell."""
+        return "–" if self.step_bytes is None else f"{self.step_bytes / 1e3:,.0f}"
 
 
 class Run:
@@ -67,6 +77,7 @@ class Run:
         self._kinds = itertools.cycle(KINDS.values())
         self._ids = itertools.cycle(range(options.size))
         self.spans: dict[str, tuple[float, float]] = {}
+        self.step_bytes: dict[str, float | None] = {}
 
     def draw(self, numbers: Sequence[int]) -> dict[str, bytes]:
         """Return new subscription records by id."""
@@ -84,19 +95,29 @@ class Run:
             producer.poll(0)
         producer.flush()
         time.sleep(max(0.0, began + seconds - time.time()))
-        self.spans[f"{rate:g} updates/s"] = began + SETTLING_SECONDS, time.time()
+        phase = f"{rate:,g} updates/s"
+        self.spans[phase] = began + SETTLING_SECONDS, time.time()
+        self.step_bytes[phase] = mean_step_bytes(settings.job.index_dir, began + SETTLING_SECONDS)
+
+    def replace_at_once(self) -> None:
+        """Replace random subscriptions, and wait until they are indexed."""
+        self._index(self.draw(random.Random(1).sample(range(self._options.size), self._options.replaced)))
 
     def import_at_once(self) -> None:
         """Publish new subscriptions, and wait until they are indexed."""
-        settings, size, count = self._job.settings, self._options.size, self._options.import_size
+        size, count = self._options.size, self._options.import_size
         bodies, began = self.draw(range(size, size + count)), time.time()
+        self._index(bodies)
+        self.spans[f"import of {count:,}"] = began, time.time()
+
+    def _index(self, bodies: dict[str, bytes]) -> None:
+        settings = self._job.settings
         self._job.subscribe(bodies)
         with clients.BrokerMetadata(settings) as ends:
             end = ends.of(settings.topics.subscriptions)
         while not covers(latest(settings.job.index_dir).absorbed, end):
-            self._job.await_lag(sys.maxsize)  # raises if the job has ended
+            self._job.check()
             time.sleep(0.2)
-        self.spans[f"import of {count:,}"] = began, time.time()
 
 
 def measure(
@@ -104,6 +125,8 @@ def measure(
 ) -> Iterator[Row]:
     """Run a job through these rates of updates and the import, and yield a row for each."""
     print(name, file=sys.stderr, flush=True)
+    if options.workers:
+        settings = (*settings, f"job.master=local[{options.workers}]")
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-", ignore_cleanup_errors=True) as folder, Broker() as broker:
         servers, trace, patience = broker.bootstrap_servers, Path(folder, "trace.jsonl"), loading_seconds(options.size)
         job = BenchJob(servers, Path(folder), *settings, trace=trace, patience=patience, release=release)
@@ -115,6 +138,7 @@ def measure(
             closing(LatencyProbe(servers, topics.notifications)) as probe,
             closing(LoadGenerator(servers, topics.events, events)) as load,
         ):
+            run.replace_at_once()
             with load.meanwhile(options.rate):
                 time.sleep(options.warm_up)
                 for rate in rates:
@@ -129,7 +153,7 @@ def measure(
         latencies = probe.latencies(since, until)
         waits = [batch.wait_ns / 1e6 for batch in batches if batch.ended >= since and _began(batch) < until]
         p50, p99, longest = map(float, np.percentile(latencies, (50, 99, 100)))
-        yield Row(name, phase, until - since, p50, p99, longest, float(np.median(waits)))
+        yield Row(name, phase, until - since, p50, p99, longest, float(np.median(waits)), run.step_bytes.get(phase))
 
 
 def _began(batch: BatchTrace) -> float:
@@ -148,23 +172,31 @@ def main(argv: Sequence[str] | None = None) -> None:
         rows += measure(options.release, options, options.updates, find_release(options.release))
     write_json(RESULTS / "update_latency.json", rows)
     header = ("Code", "Phase", "Seconds", "p50, ms", "p99, ms", "Longest, ms", "Median wait for the index, ms")
-    figures = ((row.contender, row.phase, row.seconds, row.p50, row.p99, row.longest, row.wait) for row in rows)
-    cells = ((name, phase, *(f"{number:,.0f}" for number in numbers)) for name, phase, *numbers in figures)
-    print(format_figures(header, cells, labels=2))
+    print(format_figures((*header, "A step, kB"), map(_format_row, rows), labels=2))
+
+
+def _format_row(row: Row) -> list[str]:
+    numbers = row.seconds, row.p50, row.p99, row.longest, row.wait
+    return [row.contender, row.phase, *(f"{number:,.0f}" for number in numbers), row.step_kilobytes]
 
 
 def parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     """Return the options of `measure`."""
     parser, optional = command.parser("benchmarks.updates.latency", __doc__), command.amount_or_none
     parser.add_argument("--size", type=command.count, default=20_000, help="number of subscriptions (20,000)")
+    parser.add_argument("--replaced", type=command.count_or_none, default=0, help="how many are replaced first (0)")
+    parser.add_argument("--workers", type=command.count, help="number of Python workers (one for each core)")
     parser.add_argument("--rate", type=command.amount, default=200.0, help="events per second (200)")
-    parser.add_argument("--updates", type=optional, nargs="*", default=[0, 20, 200], help="updates per second")
+    parser.add_argument("--updates", type=optional, nargs="*", default=[0, 20, 200, 2_000], help="updates per second")
     parser.add_argument("--seconds", type=command.amount, default=45.0, help="seconds for each rate of updates (45)")
     parser.add_argument("--warm-up", type=optional, default=45.0, help="seconds of load before measuring (45)")
     parser.add_argument("--import-size", type=int, default=100_000, help="0 omits the import (100,000)")
     parser.add_argument("--max-wait", type=optional, default=1.0, help="0 omits the second import (1)")
     parser.add_argument("--release", default=RELEASE, help=f"version, revision or checkout; '' omits it ({RELEASE})")
-    return parser.parse_args(argv)
+    options = parser.parse_args(argv)
+    if options.replaced > options.size:
+        parser.error("--replaced must not exceed --size")
+    return options
 
 
 if __name__ == "__main__":
