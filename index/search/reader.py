@@ -23,7 +23,7 @@ from tocsin.index.search.merged_matches import NO_MATCHES, MergedMatches
 from tocsin.index.search.search import Member, Search
 from tocsin.index.search.segment_columns import SegmentColumns
 from tocsin.index.search.split import open_matcher
-from tocsin.index.segments.deletions import Ordinals, read_deletions
+from tocsin.index.segments.deletions import Ordinals, union_ordinals
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry, read_manifest
 from tocsin.index.segments.segment import NO_LABELS, MatchFields, Segment
 from tocsin.index.segments.segment_cache import SegmentCache
@@ -71,7 +71,7 @@ class LiveSegment:
     def skipped(self) -> Ordinals:
         """The ordinals that match nothing: the deleted ones and the paused ones."""
         paused = self.segment.rows.paused
-        return np.union1d(self.dead, paused) if len(paused) else self.dead
+        return union_ordinals(self.dead, paused) if len(paused) else self.dead
 
     @cached_property
     def member(self) -> Member:
@@ -275,7 +275,7 @@ class IndexReader:
         else:
             segment, matcher = before.segment, before.matcher
             segment.expect(entry.segment)
-        return LiveSegment(entry, segment, matcher, read_deletions(self._layout, entry))
+        return LiveSegment(entry, segment, matcher, self._cache.read_deletions(entry))
 
     def _engine(self, segment: Segment) -> Engine:
         if segment.engine not in self._engines:

@@ -1,4 +1,4 @@
-"""Manifests, the commit points of an index. Each lists the segments and deletion files of one version."""
+"""Manifests, the commit points of an index. Each lists the segments and deletions of one version."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ RECHECK_SECONDS = 15.0
 """The owner of an index in an object store asks the store this often whether its journal has the latest version."""
 
 
-class SegmentEntry(msgspec.Struct, frozen=True):
+class SegmentEntry(msgspec.Struct, frozen=True, omit_defaults=True):
     """A segment and its deletions in one version.
 
     Attributes
@@ -32,14 +32,17 @@ class SegmentEntry(msgspec.Struct, frozen=True):
     segment
         The segment file.
     dead
-        Name of its deletion file; None if no subscription or every subscription is deleted.
+        Name of its deletion file, if it has one. A segment without one can still have deletions.
     dead_count
-        Number of deleted subscriptions.
+        Number of deleted subscriptions. If that is all of them, neither a file nor ``recent`` lists them.
+    recent
+        The deleted ordinals that the file lacks, as little-endian uint32. Each version appends its own.
     """
 
     segment: SegmentInfo
     dead: str | None = None
     dead_count: int = 0
+    recent: bytes = b""
 
     @property
     def alive(self) -> int:

@@ -38,7 +38,7 @@ def find_damage(
     directory
         The index directory.
     versions
-        The versions to verify. A file that several of them share is read once.
+        The versions to verify. A segment that several of them share is read once.
     told
         Called with the number of bytes read so far.
     may_go
@@ -63,13 +63,14 @@ def _has_manifest(layout: IndexDirectory, version: int) -> bool:
 
 
 class _Verifier:
-    """Verifies the files of several versions, reading each file once."""
+    """Verifies the files of several versions, reporting each file once."""
 
     def __init__(self, layout: IndexDirectory, told: ProgressCallback) -> None:
         self._layout = layout
         self._progress = told
         self._bytes = 0
         self._seen: set[str | SegmentEntry] = set()
+        self._damaged_deletions: set[str] = set()
 
     def version(self, version: int) -> Iterator[DamagedFile]:
         """Verify the files of a version that have not been verified yet."""
@@ -82,8 +83,11 @@ class _Verifier:
             if entry.segment.name not in self._seen:
                 yield from self._damage_from(self._read_segment, entry)
                 self._progress(self._bytes)
-            if entry.dead is not None and entry not in self._seen:
-                yield from self._damage_from(self._read_deletions, entry)
+            deletions = entry.dead or entry.segment.name  # entries with different lists can share a file
+            if entry not in self._seen and deletions not in self._damaged_deletions:
+                for damage in self._damage_from(self._read_deletions, entry):
+                    self._damaged_deletions.add(deletions)
+                    yield damage
             self._seen |= {entry.segment.name, entry}
 
     def _damage_from(self, read: Callable[[SegmentEntry], object], entry: SegmentEntry) -> Iterator[DamagedFile]:

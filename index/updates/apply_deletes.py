@@ -3,11 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 
 import numpy as np
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows
-from tocsin.index.segments.deletions import NO_DELETIONS, Ordinals, read_deletions, union_ordinals, write_deletions
+from tocsin.index.segments.deletions import (
+    NO_DELETIONS,
+    Ordinals,
+    add_deletions,
+    bound_lists,
+    read_deletions,
+    union_ordinals,
+    write_deletions,
+)
 from tocsin.index.segments.manifest import SegmentEntry
 from tocsin.index.segments.segment import Segment
 from tocsin.index.segments.shards import shard_numbers
@@ -16,6 +25,7 @@ from tocsin.index.segments.storage.directory import IndexDirectory
 from tocsin.index.updates.id_search import IdSearch
 
 OpenSegment = Callable[[SegmentEntry], Segment]
+ReadDeletions = Callable[[SegmentEntry], Ordinals]
 
 
 def apply_delta(
@@ -26,6 +36,7 @@ def apply_delta(
     open_segment: OpenSegment,
     shards: int = 1,
     excluded: Mapping[str, Sequence[str]] | None = None,
+    read: ReadDeletions | None = None,
 ) -> list[SegmentEntry]:
     """Return the manifest entries after applying a delta, and write the deletion files that change.
 
@@ -45,7 +56,10 @@ def apply_delta(
         The number of shards. An id is looked up only in its own shard.
     excluded
         By the name of a new segment, ids that are deleted from it and replace no other subscription.
+    read
+        Returns the deleted ordinals of an older segment. By default, its file is read.
     """
+    read = read or partial(read_deletions, layout)
     removed_ids = ByteRows.of([id_.encode() for id_ in removed])
     numbers = shard_numbers(removed_ids, shards)
     deleted_ids = [[removed_ids.take(np.flatnonzero(numbers == shard))] for shard in range(shards)]
@@ -55,10 +69,10 @@ def apply_delta(
     for segment, ids in zip(delta, new_ids, strict=True):
         deleted_ids[segment.info.shard].append(ids)
     searches = list(map(IdSearch, deleted_ids))
-    entries = [_delete_ids(layout, entry, searches[entry.segment.shard], open_segment) for entry in older]
+    entries = [_delete_ids(layout, entry, searches[entry.segment.shard], open_segment, read) for entry in older]
     for new, skip, ordinals, superseded in zip(delta, ignored, included, superseded_rows(new_ids), strict=True):
         entries.append(write_deletions(layout, new.info, union_ordinals(skip, ordinals[superseded])))
-    return entries
+    return bound_lists(layout, entries)
 
 
 def _find_ordinals(segment: Segment, ids: Sequence[str]) -> Ordinals:
@@ -102,12 +116,12 @@ def superseded_rows(tables: Sequence[ByteRows]) -> list[Ordinals]:
     return [union_ordinals(NO_DELETIONS, np.array(ordinals, np.int64)) for ordinals in dead]
 
 
-def _delete_ids(layout: IndexDirectory, entry: SegmentEntry, ids: IdSearch, open_segment: OpenSegment) -> SegmentEntry:
+def _delete_ids(
+    layout: IndexDirectory, entry: SegmentEntry, ids: IdSearch, open_segment: OpenSegment, read: ReadDeletions
+) -> SegmentEntry:
     """Mark the given ids as deleted in an entry. Return the same entry if none of them was live in it."""
     if entry.alive == 0 or not len(ids):
         return entry
     if not len(found := ids.find_in(open_segment(entry).rows.ids)):
         return entry
-    dead = read_deletions(layout, entry)
-    more = union_ordinals(dead, found)
-    return entry if more is dead else write_deletions(layout, entry.segment, more)
+    return add_deletions(layout, entry, read(entry), found)

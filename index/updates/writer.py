@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows
-from tocsin.index.segments.deletions import Ordinals, read_deletions
+from tocsin.index.segments.deletions import Ordinals
 from tocsin.index.segments.manifest import (
     RECHECK_SECONDS,
     IndexGone,
@@ -102,7 +102,7 @@ class IndexWriter:
 
     def _open_latest(self) -> list[tuple[Segment, Ordinals]]:
         entries = [entry for entry in self.latest().segments if entry.alive]
-        return [(self._cache.get(entry), read_deletions(self._layout, entry)) for entry in entries]
+        return [(self._cache.get(entry), self._cache.read_deletions(entry)) for entry in entries]
 
     def publish(
         self,
@@ -114,7 +114,7 @@ class IndexWriter:
         """Publish a delta and return the version that contains it.
 
         1. Read the latest manifest. If it already covers the given offsets, the delta is a replay: return its version.
-        2. Look up the delta's ids in the older segments and write the deletion files that change.
+        2. Look up the delta's ids in the older segments, and add them to those segments' deletions.
         3. Create the next manifest exclusively. On a conflict, undo step 2 and start again.
 
         Parameters
@@ -139,6 +139,7 @@ class IndexWriter:
             index in one partition and ahead of it in another.
         """
         removed_ids = sorted(set(removed))
+        read = self._cache.read_deletions
         self.has_added_policies |= any(info.alerts for info in segments)
         while True:
             base = self.latest()
@@ -148,7 +149,7 @@ class IndexWriter:
                 return base.version
             delta = self._open_delta(base, segments)
             entries = apply_deletes.apply_delta(
-                self._layout, base.segments, delta, removed_ids, self._cache.get, self._shards, excluded
+                self._layout, base.segments, delta, removed_ids, self._cache.get, self._shards, excluded, read
             )
             following = base.successor(entries, absorbed, self._source, self._shards)
             try:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from tocsin.index.alerts.policy_index import observing_shapes
-from tocsin.index.segments.deletions import read_deletions
 from tocsin.index.segments.manifest import SegmentEntry, read_manifest
 from tocsin.index.segments.segment_cache import SegmentCache
 from tocsin.index.segments.storage.directory import IndexDirectory
@@ -51,7 +50,7 @@ class PolicyVersions:
         self.version, self.entries = version, entries
 
     def _write_changes(self, writer: ChangeWriter, entries: list[SegmentEntry]) -> None:
-        segments = [(self._segments.get(entry), read_deletions(self._layout, entry)) for entry in entries]
+        segments = [(self._segments.get(entry), self._segments.read_deletions(entry)) for entry in entries]
         writer.write(segments)
         self._segments.keep(entries)
         job = self._context.settings.job

@@ -9,7 +9,8 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows
-from tocsin.index.segments.deletions import Ordinals, read_deletions
+from tocsin.index.primitives.columns.sorted_sets import find_few_added
+from tocsin.index.segments.deletions import Ordinals
 from tocsin.index.segments.digests import row_digests
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry
 from tocsin.index.segments.segment import Segment, StoredSubscriptions
@@ -47,7 +48,6 @@ class IndexContents:
 
     def __init__(self, layout: IndexDirectory) -> None:
         self.manifest = EMPTY
-        self._layout = layout
         self._cache = SegmentCache(layout)
         self._segments: dict[str, _LiveSegment] = {}
         self._stemmed: dict[str, npt.NDArray[np.int64]] = {}
@@ -119,12 +119,14 @@ class IndexContents:
         known = self._segments.get(entry.segment.name)
         if known is not None and known.entry == entry:
             return known
-        segment, deleted = self._cache.get(entry), read_deletions(self._layout, entry)
+        segment, deleted = self._cache.get(entry), self._cache.read_deletions(entry)
         if known is None:
             digest, changed = segment.digest, deleted
             advance()  # a segment of an earlier format has no stored digest
         else:
-            digest, changed = known.digest, np.setxor1d(known.deleted, deleted, assume_unique=True)
+            digest = known.digest
+            added = find_few_added(known.deleted, deleted)
+            changed = np.setxor1d(known.deleted, deleted, assume_unique=True) if added is None else added
         for ordinals in _chunks(changed, ROWS_AT_ONCE):
             digest ^= int(np.bitwise_xor.reduce(row_digests(segment.rows, ordinals)))
             advance()

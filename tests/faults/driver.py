@@ -4,11 +4,15 @@ Spark offers neither from outside: its UI cancels only whole stages, and specula
 """
 
 import contextlib
+import os
 import signal
 import sys
 import threading
 
 CANCEL, SPECULATE = signal.SIGUSR1, signal.SIGUSR2
+
+USUAL_FOLDS = "SOAK_USUAL_FOLDS"
+"""The environment variable that makes the job write deletion files no more often than in production."""
 
 KILLED = "TaskKilled"
 """Spark logs this for an attempt that was cancelled, or that lost to another."""
@@ -53,12 +57,15 @@ def on_signal(number, _):
 
 
 if __name__ == "__main__":
+    from tocsin.index.segments import deletions
     from tocsin.stream.alerts import stage
     from tocsin.stream.apps.cli.main import main
     from tocsin.stream.state import changelog
 
     stage.MIN_SNAPSHOT_BYTES = 50_000  # so that restarts find snapshots, and faults interrupt some
     changelog.TRANSACTION_BYTES = 50_000  # so that an import takes several transactions
+    if not os.environ.get(USUAL_FOLDS):
+        deletions.MAX_RECENT = 2  # so that a few subscriptions have deletion files too, and faults interrupt folds
     signal.signal(CANCEL, on_signal)
     signal.signal(SPECULATE, on_signal)
     sys.exit(main())

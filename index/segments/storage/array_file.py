@@ -31,7 +31,7 @@ from tocsin.index.segments.storage import files
 from tocsin.index.segments.storage.files import DamagedFile, Location
 from tocsin.schemas.errors import TocsinError
 
-FORMAT = 10
+FORMAT = 11
 """The format version of all files in an index directory, including the engines' arrays.
 
 Increment it whenever the written data changes. Every version from 1 on stays readable, and ``tests/data`` holds a

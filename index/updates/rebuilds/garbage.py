@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import pairwise
 
@@ -78,7 +78,7 @@ def collect(
     young = {version for version in present if ages.get(layout.manifest(version).name, 0) < superseded}
     # The grace period starts when a version is superseded, so the age of its successor counts.
     kept = needed | {version for version, successor in pairwise(present) if successor in young}
-    manifests = list(_manifests(layout, needed, kept))
+    referenced = _referenced_files(layout, _manifests(layout, needed, kept))
     dropped = [version for version in present if version not in kept]
     for version in dropped:
         if version not in young:  # otherwise a stalled publisher has reused the number, and will publish again
@@ -86,7 +86,6 @@ def collect(
     files.remove_all([layout.manifest(version) for version in dropped])
     if (journal := Journal.of(layout)) is not None:
         journal.forget_except(kept, present[-1] if present else 0)
-    referenced = {path for manifest in manifests for path in _referenced_files(layout, manifest)}
     unused = {path: limit for path, limit in candidates.items() if path not in referenced}
     garbage = dict(_still_old(unused))
     files.remove_all(list(garbage))
@@ -156,7 +155,14 @@ def _segment_files(layout: IndexDirectory, version: int) -> list[Location]:
     return []
 
 
-def _referenced_files(layout: IndexDirectory, manifest: Manifest) -> list[Location]:
-    paths = [layout.segment(entry.segment.name) for entry in manifest.segments]
-    paths += [layout.alert_state(manifest.alert_state)] if manifest.alert_state else []
-    return paths + [layout.dead_set(entry.dead) for entry in manifest.segments if entry.dead is not None]
+def _referenced_files(layout: IndexDirectory, manifests: Iterable[Manifest]) -> set[Location]:
+    """Collect the names first, because successive versions share most files, and making a path is slow."""
+    segments: set[str] = set()
+    deletions: set[str] = set()
+    paths: set[Location] = set()
+    for manifest in manifests:
+        segments.update(entry.segment.name for entry in manifest.segments)
+        deletions.update(entry.dead for entry in manifest.segments if entry.dead is not None)
+        if manifest.alert_state:
+            paths.add(layout.alert_state(manifest.alert_state))
+    return paths.union(map(layout.segment, segments), map(layout.dead_set, deletions))

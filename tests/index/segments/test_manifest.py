@@ -219,6 +219,7 @@ def test_a_publication_that_lost_a_race_leaves_no_orphaned_deletion_file(
     layout: IndexDirectory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It must keep the deletion files of the version that it was based on."""
+    monkeypatch.setattr("tocsin.index.segments.deletions.MAX_RECENT", 0)
     indexed = IndexWriter(layout)
     indexed.publish([segment(layout, "a", "b", "c", "d")], [], {0: 1})
     indexed.publish([segment(layout, "x", "y", "z")], ["a"], {0: 2})

@@ -13,6 +13,7 @@ import tempfile
 from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -27,6 +28,7 @@ from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.search.reader import IndexReader, Snapshot
+from tocsin.index.segments import deletions
 from tocsin.index.segments.manifest import latest, latest_version, read_manifest, versions
 from tocsin.index.segments.pins import pin_latest, unpin_before
 from tocsin.index.segments.shards import shard_numbers
@@ -245,7 +247,8 @@ class IndexDirectoryMachine(RuleBasedStateMachine):
         halves = [bodies[::2], bodies[1::2]] if split else [bodies]
         segments = [info for half in halves for info in write_segments(self.layout, self.engine, self.shards, half)]
         removed = [id_ for id_, body in delta.items() if body is None]
-        version = self.writer.publish(segments, removed, {0: self.offset})
+        with mock.patch.object(deletions, "MAX_RECENT", self.offset % 4):  # so that even these short lists are folded
+            version = self.writer.publish(segments, removed, {0: self.offset})
         self._apply(delta)
         return version
 

@@ -27,7 +27,7 @@ from tests.support.stream.indexing import follower_of
 from tests.support.stream.worker_records import records
 from tests.support.waiting import wait_for
 from tocsin.index.engines.block.engine import BlockEngine
-from tocsin.index.segments import run_pin
+from tocsin.index.segments import deletions, run_pin
 from tocsin.index.segments.manifest import RECHECK_SECONDS, IndexGone, IndexTaken, latest, versions
 from tocsin.index.segments.run_pin import RunPin
 from tocsin.index.segments.storage import files, outages, transfer_files
@@ -155,7 +155,19 @@ def job(broker, gateway, tmp_path, monkeypatch):
         job.stop()
 
 
-def test_an_update_takes_six_requests_in_five_rounds_and_a_micro_batch_none(job, gateway, clock):
+def test_an_update_takes_four_requests(job, gateway):
+    job.update("v = 1", "s1")
+    assert gateway.take() == ["PUT .seg", "PUT .json", "LIST manifests"]
+    assert job.match(0) == sorted(f"s{n}" for n in range(2, 30))
+    assert gateway.take() == ["GET .seg"]
+
+
+def test_a_fold_takes_six_requests_in_five_rounds_and_a_micro_batch_none(job, gateway, clock, monkeypatch):
+    monkeypatch.setattr(deletions, "MAX_RECENT", 1)
+    for id_ in ("s28", "s29"):  # a process's first copy of a deletion file also lists their folder
+        job.update("v = 3", id_)
+    assert job.match(3) == ["s28", "s29"]
+    gateway.take()
     together = threading.Barrier(2, timeout=60)
     gateway.before = lambda request: request.startswith("GET") and together.wait() < 0
     job.update("v = 1", "s1")
@@ -164,9 +176,12 @@ def test_an_update_takes_six_requests_in_five_rounds_and_a_micro_batch_none(job,
     assert sorted(gateway.take()) == ["GET .dead", "GET .seg"]
     clock.now += 3600
     assert (job.match(1), job.match(2), gateway.take()) == (["s1"], [], [])
+    gateway.reset()
+    job.update("v = 1", "s2")
+    assert job.match(0) == sorted(f"s{n}" for n in range(3, 28))
 
 
-def test_updates_take_at_most_eight_requests_each_with_their_merges_and_garbage(job, gateway, monkeypatch):
+def test_updates_take_at_most_six_requests_each_with_their_merges_and_garbage(job, gateway, monkeypatch):
     monkeypatch.setattr(run_pin, "ADVANCE_SECONDS", 0)
     updates = 28
     for number in range(1, updates + 1):
@@ -178,7 +193,7 @@ def test_updates_take_at_most_eight_requests_each_with_their_merges_and_garbage(
     assert collect(job.layout, superseded=0).manifests > updates
     requests = gateway.take()
     assert "GET .json" not in requests
-    assert len(requests) <= 8 * updates, requests
+    assert len(requests) <= 6 * updates, requests
 
 
 def test_no_idle_minute_has_more_than_twenty_requests(job, gateway, clock, tmp_path, monkeypatch):

@@ -8,12 +8,14 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import numpy as np
+
 from tests.support.index.oracle_engine import OracleEngine
 from tests.support.local import local
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.observed.collector import StatisticsCollector
 from tocsin.index.events.observed.statistics import EventStatistics
-from tocsin.index.segments import statistics_store
+from tocsin.index.segments import deletions, statistics_store
 from tocsin.index.segments.manifest import Manifest, VersionTaken, latest, publish
 from tocsin.index.segments.pins import pin_latest, pinned_versions, unpin_before
 from tocsin.index.segments.segment import SegmentInfo, write_segment
@@ -38,10 +40,10 @@ Model = dict[str, int]
 VALUES = range(1, 6)
 PROBES = [Event({"a": (value,)}) for value in VALUES]
 
-BEFORE: Model = {"a": 1, "c": 2, "d": 3, "e": 2, "f": 2, "g": 2, "h": 2, "i": 2, "j": 2, "k": 2}
+BEFORE: Model = {"a": 1, "c": 2, "d": 3, "e": 2, "f": 2, "g": 2, "h": 2, "i": 2, "j": 2, "k": 2, "y": 1}
 """The content of the latest version after `build`."""
 
-PINNED: Model = {"a": 1, "b": 1, "c": 1, "z": 1}
+PINNED: Model = {"a": 1, "b": 1, "c": 1, "y": 1, "z": 1}
 """The content of version 1, which a batch has pinned."""
 
 AFTER: Model = {id_: value for id_, value in BEFORE.items() if id_ not in "cd"} | {"a": 4, "b": 4, "l": 4}
@@ -52,12 +54,13 @@ def build(root: Path) -> None:
     """Make a directory with history: replaced and removed ids, a pin, statistics, an orphan."""
     layout = IndexDirectory.of(root)
     index = IndexWriter(layout)
-    index.publish([written(layout, a=1, b=1, c=1, z=1)], [], {0: 1})
+    index.publish([written(layout, a=1, b=1, c=1, y=1, z=1)], [], {0: 1})
     pin_latest(layout, OWNER, 0, known=1)
-    index.publish([written(layout, c=2, d=3)], ["b"], {0: 2})
+    with mock.patch.object(deletions, "MAX_RECENT", 0):  # the first segment gets a file here, and a list below
+        index.publish([written(layout, c=2, d=3)], ["b"], {0: 2})
     for offset, id_ in enumerate("efghijk", 3):
         index.publish([written(layout, **{id_: 2})], ["z"], {0: offset})
-    written(layout, orphan=5)
+    deletions.write_deletions(layout, written(layout, orphan=5, other=5), np.array([0], np.uint32))
     statistics_store.add(layout, observed())
     statistics_store.fold(layout)
     statistics_store.add(layout, observed())
@@ -79,6 +82,12 @@ def step_publish(layout: IndexDirectory) -> None:
     """The driver publishes the segments and removals of two tasks."""
     parts = [written(layout, a=4, b=5), written(layout, b=4, l=4)]
     IndexWriter(layout).publish(parts, ["c", "d"], {0: 10})
+
+
+def step_fold_in_a_publication(layout: IndexDirectory) -> None:
+    """The first segment's list moves to a new deletion file."""
+    with mock.patch.object(deletions, "MAX_RECENT", 1):
+        step_publish(layout)
 
 
 def step_publish_after_a_lost_race(layout: IndexDirectory) -> None:

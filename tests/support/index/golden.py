@@ -104,6 +104,7 @@ ALERTS = {"quiet": {"filter": "origin exists", "alert": {"per": ["origin"], "coo
 
 REPLACED = {"not-in": {"filter": "carrier = 'B6'^4"}, "new": {"filter": "delay < 0 or n = 1"}}
 REMOVED = ["true"]
+EXCLUDED = {"excluded": {"filter": "true"}}
 MERGED_LATE = {"late": {"filter": "note has 'late'"}, "new": {"filter": "n = 1 and m exists"}}
 
 EVENTS: list[dict[str, Any]] = [
@@ -164,7 +165,7 @@ def observed(seen: list[Event]) -> EventStatistics:
 
 
 def write(root: Path) -> None:
-    """Write a directory with segments, deletion files, a pin and statistics."""
+    """Write a directory with segments, deletion files and lists, a pin and statistics."""
     layout, engine = IndexDirectory.of(root), BlockEngine()
     writer = IndexWriter(layout, SOURCE)
     writer.publish([write_segment(layout, engine, pinned())], [], {0: 23})
@@ -174,8 +175,10 @@ def write(root: Path) -> None:
     with mock.patch("tocsin.index.segments.content.STATISTICS_FROM", 1):  # even this small segment stores them
         names = tuple(entry.segment.name for entry in latest(layout).segments)
         merge(layout, MergePlan(names), engine)
-    writer.publish([write_segment(layout, engine, subscriptions(REPLACED))], REMOVED, {0: 26})
-    writer.publish([write_segment(layout, engine, subscriptions(late)) for late in (MERGED_LATE, ALERTS)], [], {0: 28})
+    with mock.patch("tocsin.index.segments.deletions.MAX_RECENT", 0):
+        writer.publish([write_segment(layout, engine, subscriptions(REPLACED))], [], {0: 26})
+    late = [write_segment(layout, engine, subscriptions(records)) for records in (MERGED_LATE | EXCLUDED, ALERTS)]
+    writer.publish(late, REMOVED, {0: 28}, {late[0].name: list(EXCLUDED)})
     statistics_store.add(layout, observed(events()[1:3]))
     expected = {"latest": answers(final()), "pinned": answers(pinned())}
     local(layout.root / ANSWERS).write_bytes(msgspec.json.format(msgspec.json.encode(expected), indent=1) + b"\n")

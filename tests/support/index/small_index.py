@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
+from unittest import mock
 
 from tests.support.index.oracle_engine import OracleEngine
 from tocsin.index.segments.segment import SegmentInfo, write_segment
@@ -22,8 +23,9 @@ def age(path: Path, seconds: float) -> None:
     os.utime(path, (then, then))
 
 
+@mock.patch("tocsin.index.segments.deletions.MAX_RECENT", 0)
 def history(layout: IndexDirectory) -> None:
-    """Publish five versions. Each version after the first deletes one id from the first segment."""
+    """Publish five versions. Each version after the first deletes one id from the first segment, in a new file."""
     writer = IndexWriter(layout)
     writer.publish([segment(layout, "a", "b", "c", "d", "e", "f")], [], {0: 1})
     for offset, id_ in enumerate("abcd", 2):

@@ -96,7 +96,7 @@ class IndexLookup:
 
 
 def _open_segment(layout: IndexDirectory, cache: SegmentCache, entry: SegmentEntry) -> _OpenSegment:
-    segment, deleted = cache.get(entry), read_deletions(layout, entry).copy()  # a mapped file can be damaged later
+    segment, deleted = cache.get(entry), read_deletions(layout, entry)
     return _OpenSegment(segment.rows, PagedFile(segment.file), deleted)
 
 

@@ -100,6 +100,15 @@ def test_the_statistics_are_readable(layout: IndexDirectory) -> None:
     assert kept.seen == len(events())
 
 
+def test_a_deletion_keeps_the_files_and_the_earlier_deletions(layout: IndexDirectory) -> None:
+    before = latest(layout)
+    snapshot = IndexReader(layout, [BlockEngine()]).at(IndexWriter(layout, SOURCE).publish([], ["false"], {0: 29}))
+    assert [(e.segment, e.dead) for e in latest(layout).segments] == [(e.segment, e.dead) for e in before.segments]
+    assert latest(layout).format == FORMAT
+    assert snapshot.get("false") is None
+    assert matched(snapshot) == recorded_answers(layout, "latest")
+
+
 def test_the_directory_accepts_updates_and_merges(layout: IndexDirectory) -> None:
     IndexWriter(layout, SOURCE).publish([], ["always"], {0: 29})
     for plan in plan_forced_merge(stats_of(latest(layout).segments), rewrite=True):
@@ -136,6 +145,7 @@ def shapes(layout: IndexDirectory) -> dict[str, object]:
     for version in versions(layout):
         manifest = msgspec.json.decode(local(layout.manifest(version)).read_bytes())
         found[f"manifest {version}"] = sorted(manifest["content"])
+        found[f"entries of version {version}"] = [sorted(entry) for entry in manifest["content"]["segments"]]
         for place, entry in enumerate(read_manifest(layout, version).segments):
             file = Segment.open(layout, entry.segment.name).file
             arrays = {name: (array.dtype.str, array.ndim) for name, array in file.arrays.items()}
@@ -160,6 +170,7 @@ def test_every_kind_of_file_is_there() -> None:
     layout = IndexDirectory.of(DATA / f"{PREFIX}{FORMAT}")
     kinds = {path.suffix for path in local(layout.root).rglob("*") if path.is_file()}
     assert kinds >= {".seg", ".dead", ".json", ".pin", ".seen", ".stats"}
+    assert len({(bool(entry.dead), bool(entry.recent)) for entry in latest(layout).segments}) == 4
     segments = [Segment.open(layout, entry.segment.name).file.arrays for entry in read_manifest(layout, 1).segments]
     assert [len(arrays["engine/owner_list"]) for arrays in segments] == [len(DUPLICATES)]
     assert all(os.access(path, os.R_OK) for path in local(layout.root).rglob("*"))

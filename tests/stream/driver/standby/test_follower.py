@@ -6,7 +6,8 @@ import pytest
 
 from tests.support.seeds import seeds
 from tests.support.stream.indexing import follower_of, instances
-from tocsin.index.segments.manifest import latest_version
+from tocsin.index.segments import deletions
+from tocsin.index.segments.manifest import latest, latest_version
 from tocsin.stream.commit.transaction_errors import Fenced
 from tocsin.stream.state import subscription_state
 from tocsin.stream.state.startup import tombstones
@@ -41,6 +42,26 @@ def test_indexes_agree_through_random_writes_restarts_and_takeovers(pair, seed):
         active.catch_up()
         assert active.filters() == {id_: text for id_, text in wanted.items() if text}
     assert len(active.dead_letters()) == rejected
+
+
+def test_listed_and_folded_deletions_survive_a_takeover_without_a_repair(pair, monkeypatch):
+    monkeypatch.setattr(deletions, "MAX_RECENT", 1)
+    active, standby = pair
+    for id_ in "abcde":
+        active.write(id_, "a = 1")
+    with follower_of(standby) as follower:
+        for id_ in ("absent", *"dac"):
+            active.write(id_, None)
+            active.catch_up()
+            follower.step()
+    (entry,) = latest(standby.index).segments
+    assert entry.dead
+    assert entry.recent
+    active.stop()
+    standby.start()
+    standby.prepared.state.verify()
+    assert set(standby.filters()) == {"b", "e"}
+    assert latest(standby.index).segments == (entry,)
 
 
 def test_a_subscription_that_is_too_large_for_the_state_is_read_from_its_topic(pair):
