@@ -12,7 +12,7 @@
 ##   make test-long      run the other tests of CI (some need Chromium or SeaweedFS)
 ##   make test-all       run all tests of CI, and the exhaustive repetitions: all engines, bounds checks, benchmarks
 ##   make faults         inject N=50 faults into a job under load, and count lost, duplicated and wrong notifications
-##   make soak           run a job under subscription churn for MINUTES=10, and report memory, files and errors
+##   make soak           run a job under subscription churn for MINUTES=10, and report latency, memory, files and errors
 ##   make fuzz           fuzz the decoders for MINUTES=10
 ##   make fuzz-matching  fuzz the engine, Matcher and the worker, and loading against the oracle for MINUTES=10 each
 ##   make upgrade-test   kill a job of each earlier release mid-batch and resume it on the present code

@@ -1,11 +1,14 @@
-"""Runs a job under subscription churn without faults, and reports its memory, files and logged errors over time.
+"""Runs a job under subscription churn without faults, and reports its latency, memory, files and errors over time.
 
-Command: ``python -m tests.faults.soak --minutes 30 [--seed 1] [--table FILE]``; ``make soak MINUTES=30``.
+Command: ``python -m tests.faults.soak --minutes 30 [--size 1000000] [--seed 1] [--table FILE]``; ``make soak``.
 
 The load and the check of the notifications are those of `tests.faults.run`. In addition, a few thousand subscriptions
 that match no event are replaced continuously, so that the job keeps writing, merging and deleting segments. The run
 fails if a notification is lost, duplicated or wrong, if the job exits or stalls, if it logs an error, or if its
 ratification reports a difference or checks nothing.
+
+``--size`` adds that many extra subscriptions. A quarter of them are replaced at first, and ten more several times a
+second. They match no event either, so the oracle need not know them.
 """
 
 from __future__ import annotations
@@ -17,24 +20,33 @@ import sys
 import tempfile
 import time
 from collections import Counter
+from collections.abc import Iterable
 from pathlib import Path
 
+import numpy as np
 import psutil
 
+from benchmarks.harness.job import loading_seconds
+from benchmarks.harness.load import LatencyProbe
 from benchmarks.support import processes
 from benchmarks.support.command import amount, count_or_none, parser
 from benchmarks.support.command import run as run_command
 from benchmarks.support.results import require_file
-from tests.e2e.harness import JobUnderTest, set_topic_config
+from tests.e2e.harness import Client, JobUnderTest, set_topic_config
+from tests.faults.driver import USUAL_FOLDS
 from tests.faults.report import Report
 from tests.faults.run import Trial
 from tests.faults.world import World
 from tests.support.stream.brokers import Broker
+from tocsin.index.segments.manifest import latest
 from tocsin.stream.kafka.topics import ensure_topics
 
 KIND = "none"
 ROUND_SECONDS = 5.0
 """Duration of the load between two checks of the notifications."""
+
+EXTRAS_AT_ONCE = 10
+EXTRAS_SECONDS = 0.25
 
 TOMBSTONE_SECONDS = 300
 """The state remembers each deleted id for the topic's tombstone retention, which is a week by default."""
@@ -44,7 +56,10 @@ PROCESSES = ("driver", "JVM", "workers", "merges")
 FOLDERS = ("index", "checkpoint", "scratch")
 COLUMNS = (
     "minute",
+    "p50 ms",
+    "p99 ms",
     "events",
+    "deleted",
     *(f"{name} MB" for name in PROCESSES),
     "open files",
     *(f"{name} files" for name in FOLDERS),
@@ -63,16 +78,39 @@ class SoakWorld(World):
     pause = 0.05
     bystanders = 5_000
 
-    def __init__(self, broker: Broker, folder: Path, seed: int) -> None:
-        super().__init__(broker.bootstrap_servers, folder, seed, {KIND: lambda world: world.load(ROUND_SECONDS)}, {})
+    def __init__(self, broker: Broker, folder: Path, seed: int, size: int) -> None:
+        super().__init__(broker.bootstrap_servers, folder, seed, {KIND: SoakWorld.run_round}, {})
+        self._size = size
+        self.job.environment[USUAL_FOLDS] = "1"
         ensure_topics(self.job.settings)
         set_topic_config(self.servers, self.job.topics.subscriptions, "delete.retention.ms", f"{TOMBSTONE_SECONDS}000")
+
+    def start(self) -> None:
+        with contextlib.closing(Client(self.servers, self.job)) as client:
+            self._write_extras(client, range(self._size))
+            self.job.start(wait=False)
+            self.job.process.await_ready(loading_seconds(self._size))
+            self._write_extras(client, self.random.sample(range(self._size), self._size // 4))
+            client.await_committed(self.job.subscriptions_group, self.job.topics.subscriptions)
+
+    def run_round(self) -> None:
+        until = time.monotonic() + ROUND_SECONDS
+        while time.monotonic() < until:
+            self._write_extras(self.client, self.random.sample(range(self._size), min(EXTRAS_AT_ONCE, self._size)))
+            self.load(EXTRAS_SECONDS)
+
+    def _write_extras(self, client: Client, numbers: Iterable[int]) -> None:
+        """An event's ``b`` is below 10."""
+        draw = self.random.randrange
+        client.subscribe({f"x{n}": {"filter": f"b = {10 + n} and a < {draw(1_000)}"} for n in numbers})
 
 
 class Samples:
     """Prints a row of `COLUMNS` at regular intervals, and keeps the rows as Markdown lines."""
 
-    def __init__(self, world: World, seconds: float) -> None:
+    def __init__(self, world: World, probe: LatencyProbe, seconds: float) -> None:
+        self._probe = probe
+        self._taken_at = 0.0
         self._world = world
         self._seconds = seconds
         self._began = self._due = time.monotonic()
@@ -95,6 +133,7 @@ class Samples:
         sizes = [_file_sizes(folder) for folder in _folders(job)]
         counts = (
             report.events,
+            sum(entry.dead_count for entry in latest(job.settings.job.index_dir).segments),
             *(memory[name] // 2**20 for name in PROCESSES),
             descriptors,
             *map(len, sizes),
@@ -102,7 +141,15 @@ class Samples:
             logged(job, ERROR).total(),
         )
         minute = (time.monotonic() - self._began) / 60
-        self._add(f"| {minute:.1f} | " + " | ".join(f"{count:,}" for count in counts) + " |")
+        cells = (f"{minute:.1f}", *self._take_latencies(), *(f"{count:,}" for count in counts))
+        self._add("| " + " | ".join(cells) + " |")
+
+    def _take_latencies(self) -> list[str]:
+        """Return the p50 and p99 of the events since the last row."""
+        since = self._taken_at
+        self._taken_at = time.time()
+        latencies = self._probe.latencies(since, self._taken_at)
+        return [f"{np.percentile(latencies, percent):,.0f}" if len(latencies) else "–" for percent in (50, 99)]
 
     def _add(self, line: str) -> None:
         self.lines.append(line)
@@ -142,15 +189,20 @@ def main() -> int:
     """Run, print, and return the exit code."""
     cli = parser("tests.faults.soak", __doc__)
     cli.add_argument("--minutes", type=amount, default=30.0, help="duration (30)")
+    cli.add_argument("--size", type=count_or_none, default=0, help="number of extra subscriptions (0)")
     cli.add_argument("--seed", type=count_or_none, default=1, help="seed for the load (1)")
     cli.add_argument("--table", type=Path, help="write the results to this Markdown file")
     options = cli.parse_args()
     if options.table is not None:
         require_file(options.table)
     with tempfile.TemporaryDirectory(prefix="tocsin-soak-") as folder, Broker(Path(folder, "broker")) as broker:
-        world = SoakWorld(broker, Path(folder), options.seed)
-        with contextlib.closing(world), contextlib.closing(Trial(world, Report())) as trial:
-            samples = Samples(world, 60 * options.minutes / ROWS)
+        world = SoakWorld(broker, Path(folder), options.seed, options.size)
+        with (
+            contextlib.closing(world),
+            contextlib.closing(Trial(world, Report())) as trial,
+            contextlib.closing(LatencyProbe(world.servers, world.job.topics.notifications)) as probe,
+        ):
+            samples = Samples(world, probe, 60 * options.minutes / ROWS)
             report = trial.run(sys.maxsize, [KIND], options.minutes, samples.take_if_due)
             samples.take(report)
             errors, warnings = logged(world.job, ERROR), logged(world.job, WARNING)
