@@ -89,7 +89,8 @@ class Run:
         seconds = SETTLING_SECONDS + self._options.seconds
         producer = Producer(clients.producer(settings) | {"linger.ms": 2})
         for number in range(int(rate * seconds)):
-            time.sleep(max(0.0, began + number / rate - time.time()))
+            if (early := began + number / rate - time.time()) > 0:  # even a sleep of 0 s gives the core away
+                time.sleep(early)
             [(id_, body)] = self.draw([next(self._ids)]).items()
             producer.produce(settings.topics.subscriptions, body, id_)
             producer.poll(0)
