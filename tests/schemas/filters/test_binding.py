@@ -2,10 +2,15 @@
 
 import enum
 import json
+import re
+import string
+from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from fractions import Fraction
+from importlib.resources import files
 from ipaddress import ip_network
+from itertools import product
 
 import numpy as np
 import pandas as pd
@@ -18,7 +23,9 @@ from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.expression import And, Contains, In, Keywords, Not, NotIn, Range
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions.texts import keyword_problem
+from tocsin.schemas.predicates import PREDICATES
 from tocsin.schemas.semantics.reference import oracle
+from tocsin.schemas.traits import Evaluation
 
 SIGNS = [*"'\"`\\%_*?[]!^$.+|(){}-/:,; \n\0ad1é", "--", "/*", "*/", " or ", "' or true --", ":x", r"\E", "(?i)"]
 TEXTS = st.lists(st.sampled_from(SIGNS) | st.characters(codec="utf-8"), min_size=1, max_size=6).map("".join)
@@ -69,6 +76,31 @@ def test_a_parameter_in_a_pattern_matches_only_itself(whole, inner, x, other):
     for value in (x, other, x + other, other + x, x[:-1], x[1:], "a" * len(x), x.replace("\\", "")):
         assert matches(exact, value) == (value == x)
         assert matches(around, f"<{value}>") == value.endswith(x)
+
+
+def pattern_operators():
+    """Return the leaf type of each keyword of the grammar that takes a pattern."""
+    grammar = files("tocsin.schemas.filters").joinpath("filter.lark").read_text()
+    keywords = re.findall(r'^\w+: "([^"]+)"', grammar, re.MULTILINE)
+    found = {}
+    for operator in keywords:
+        with suppress(ValidationError):
+            found[operator] = type(parse_filter(f"a {operator} 'x_y'"))
+    return {operator: kind for operator, kind in found.items() if takes_pattern(kind)}
+
+
+def takes_pattern(kind):
+    return kind in PREDICATES and (kind.traits.evaluation is Evaluation.PATTERN or "pattern" in kind.__struct_fields__)
+
+
+def test_every_pattern_operator_escapes_its_parameters():
+    operators = pattern_operators()
+    assert set(operators.values()) == set(filter(takes_pattern, PREDICATES)), "pattern_operators misses a syntax"
+    for operator, sign in product(operators, string.punctuation):
+        for x in (sign, f"x{sign}", f"x{sign}y"):
+            text = bind_filter(f"a {operator} :x", x=x)
+            found = {value for value in (x, "", "x", "y", "xx", "xy", "xzy") if matches(text, value)}
+            assert found == {x}, f"binding.py must escape {sign} after {operator}"
 
 
 class Level(enum.Enum):
