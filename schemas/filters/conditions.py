@@ -37,6 +37,7 @@ from tocsin.schemas.expression import (
 from tocsin.schemas.filters.like import like_leaf
 from tocsin.schemas.filters.operands import Instant, Operand, name_of, position_of, text_of, value_of
 from tocsin.schemas.filters.printer import TEXT_LIMITS
+from tocsin.schemas.filters.text_order import describe_meant_leaves, find_meant_leaves
 from tocsin.schemas.validation.calendar import is_cyclic
 from tocsin.schemas.validation.check import check_expression
 
@@ -56,7 +57,7 @@ BOUND_REVERSED: Final = {"<": "gt", "<=": "ge", ">": "lt", ">=": "le"}
 
 MESSAGES: Final = {
     "range.inverted": 'the range is empty; swap the bounds, or use "=" for a single value; quoted numbers are '
-    "ordered as text, so for those use to_number and remove the quotes",
+    'ordered as text, so for those use to_number and remove the quotes, or for versions "version between"',
     "range.type": 'bounds must be two numbers or two strings; use "=" to test a boolean',
     "weights.position": 'in mode "all", only the values of "=", "in" and "has" can have weights; remove this weight, '
     'or set the mode to "relaxed" or "threshold"',
@@ -93,6 +94,8 @@ class Condition(NamedTuple):
         except ValidationError as error:
             is_wrapped = error.code == "range.inverted" and is_cyclic(operand.attribute)
             message = error.message if is_wrapped else MESSAGES.get(error.code, error.message)
+            if error.code == "range.inverted" and isinstance(leaf, Range) and (meant := find_meant_leaves(leaf)):
+                message = f"the range is empty; {describe_meant_leaves(meant)}"
             raise ValidationError(error.code, message, position_of(self.place(error.path, operand))) from None
         return (Not(leaf), 1) if self.negated else (leaf, 0)
 

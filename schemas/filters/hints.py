@@ -359,6 +359,7 @@ HINTS: Final = (
     operator_hints.comment,
     operator_hints.colon,
     operator_hints.amount,
+    operator_hints.version_or_address,
     operator_hints.parameter,
     keyword_hints.statement,
     _sql_read_as_arithmetic,

@@ -11,6 +11,7 @@ from typing import Final
 from tocsin.schemas.filters.error_context import ErrorContext, quote_for_message
 from tocsin.schemas.filters.keyword_hints import Diagnosis
 from tocsin.schemas.filters.tokens import FOREIGN_SYMBOLS, note_on
+from tocsin.schemas.functions.addresses import address_key
 
 QUOTE_THE_NAME: Final = "put a name in double quotes unless it has only letters, digits, _ and inner dots"
 """The remedy for an attribute name that is not valid without quotes."""
@@ -76,6 +77,26 @@ def amount(scene: ErrorContext) -> Diagnosis:
     if is_grouped or has_sign:
         return "filter.syntax", "write a number without thousands separators or a currency sign, as in price > 1000.50"
     return None
+
+
+_DOTTED: Final = re.compile(r'"?([vV]?[0-9]+(?:\.[0-9]+){2,}(?:-[\w.-]+)?(/[0-9]+)?)(?![\w.])"?\s*([<>])?')
+
+
+def version_or_address(scene: ErrorContext) -> Diagnosis:
+    """Diagnose a bound such as 1.10.0, or a network, without single quotes. Quotes alone would compare it as text."""
+    if (found := _DOTTED.match(scene.text, scene.start, scene.start + 80)) is None:
+        return None
+    text, is_network, next_sign = found.groups()
+    if is_network:
+        return "filter.syntax", f"a network needs single quotes and its operator, as in ip in cidr '{text}'"
+    if "STRING" not in scene.wanted or not (next_sign or scene.before_kind in ("COMPARE", "_BETWEEN", "AND")):
+        return None
+    is_upper = next_sign == ">" if next_sign else scene.before_kind == "AND"
+    sign = scene.before if scene.before_kind == "COMPARE" else "<=" if is_upper else ">="
+    message = f"a version needs single quotes and its operator, as in build version {sign} '{text}'"
+    if address_key(text) is not None:
+        return "filter.syntax", f"test an IP address by its network, as in ip in cidr '10.0.0.0/8'; {message}"
+    return "filter.syntax", f"{message}; a date or a code needs only the quotes"
 
 
 def parameter(scene: ErrorContext) -> Diagnosis:

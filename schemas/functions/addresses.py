@@ -6,7 +6,17 @@ A key is ``4`` followed by 8 hexadecimal digits, or ``6`` followed by 32. An IPv
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from collections.abc import Mapping
+from ipaddress import (
+    IPv4Address,
+    IPv4Network,
+    IPv6Address,
+    IPv6Network,
+    ip_address,
+    ip_network,
+    summarize_address_range,
+)
+from typing import Any
 
 Network = IPv4Network | IPv6Network
 
@@ -36,6 +46,18 @@ def network_bounds(text: str) -> tuple[str, str] | None:
     if network is None:
         return None
     return _key(network.network_address), _key(network.broadcast_address)
+
+
+def covering_networks(keys: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the networks that make up a range, given its bounds as keys of one family. That limits an open end."""
+    size = 4 if min(keys.values()).startswith("4") else 16
+    numbers = {name: int(key[1:], 16) for name, key in keys.items()}
+    low = numbers.get("ge", numbers.get("gt", -1) + 1)
+    high = numbers.get("le", numbers.get("lt", 256**size) - 1)
+    if low > high:
+        return ()
+    ends: Any = (ip_address(end.to_bytes(size)) for end in (low, high))
+    return tuple(map(str, summarize_address_range(*ends)))
 
 
 def parse_network(text: str, strict: bool = True) -> Network | None:

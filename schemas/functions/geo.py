@@ -21,7 +21,9 @@ EARTH_RADIUS: Final = 6_371_008.8
 
 _LATITUDES: Final = ("lat", "latitude")
 _LONGITUDES: Final = ("lon", "lng", "longitude")
-_WELL_KNOWN_TEXT = re.compile(r"\s*+POINT\s*+\(\s*+([^\s()]++)\s++([^\s()]++)(?:\s++[^\s()]++)?\s*+\)\s*+", re.I)
+_WELL_KNOWN_TEXT = re.compile(
+    r"\s*+POINT\s*+Z?M?\s*+\(\s*+([^\s()]++)\s++([^\s()]++)(?:\s++[^\s(),]++){0,2}\s*+\)\s*+", re.IGNORECASE
+)
 
 
 class Point(NamedTuple):

@@ -24,6 +24,12 @@ _FORM = re.compile(
     r"(?:\+[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?"
 )
 _DIGITS = re.compile(r"[0-9]+")
+_NAME = re.compile(r"(?<!con)(?<!di)(?<!in)version|release|firmware", re.IGNORECASE)
+
+
+def is_version_name(name: str) -> bool:
+    """Return whether the name of an attribute suggests that a value such as 3.10 is a version and not a number."""
+    return _NAME.search(name) is not None
 
 
 def version_key(text: str) -> str | None:

@@ -198,9 +198,11 @@ def check_order(lower: Bound, upper: Bound, key: Callable[[Any], Any]) -> None:
     """Check that the interval between two bounds is not empty, comparing them by ``key``."""
     low, high = key(lower[0]), key(upper[0])
     if low > high or (low == high and (lower[1], upper[1]) != ("ge", "le")):
+        is_text = isinstance(low, str) and low == lower[0]
+        note = '; strings are ordered as text, so use the operator "version" for versions and "cidr" for IP addresses'
         raise ValidationError(
             "range.inverted",
             f"no value can satisfy {lower[1]} {lower[0]!r:.60} and {upper[1]} {upper[0]!r:.60}; swap the bounds, "
-            "or use ge and le for a single value",
+            f"or use ge and le for a single value{note * is_text}",
             f".{upper[1]}",
         )

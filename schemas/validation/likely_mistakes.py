@@ -24,6 +24,7 @@ from tocsin.schemas.functions.structure import parents_of
 from tocsin.schemas.predicates import chains_of, iterate_leaves
 from tocsin.schemas.records import Event
 from tocsin.schemas.validation.calendar import describe_impossible_part, describe_winter_zone
+from tocsin.schemas.validation.impossible_texts import IGNORES_CASE, describe_impossible_text
 
 MAX_WARNINGS: Final = 5
 
@@ -42,7 +43,6 @@ _NOT_LITERAL: Final = re.compile(
     r"\\[pPx]\{[^}]{0,40}\}|\\x..|\\[pP].|\\.|\(\?P?<\w+>|\(\?[a-zA-Z-]+"
     r"|\[(?![A-Z-]+\]|[a-z-]+\])(?:\[:\w+:\]|\\.|[^]\\[])*+\]"  # a class, unless it has only letters of one case
 )
-_IGNORES_CASE: Final = re.compile(r"\(\?[a-zA-Z]*i")
 
 
 def find_likely_mistakes(expression: Expression) -> list[str]:
@@ -98,9 +98,10 @@ def _backslash(pattern: str) -> str | None:
 def _impossible_result(leaf: Any, attribute: Derive) -> str | None:
     if attribute.other is not None and attribute.function in ARITHMETIC:
         return _name_read_as_arithmetic(leaf, attribute)
-    if attribute.function == STEM and type(leaf) is In:
-        return _unstemmed_value(leaf, str(attribute.args[0]))
-    return describe_impossible_part(leaf, attribute.function) or _wrong_case(leaf, attribute)
+    if attribute.function == STEM and type(leaf) is In and (message := _unstemmed_value(leaf, str(attribute.args[0]))):
+        return message
+    message = describe_impossible_part(leaf, attribute.function) or _wrong_case(leaf, attribute)
+    return message or describe_impossible_text(leaf, attribute)
 
 
 def _name_read_as_arithmetic(leaf: Any, attribute: Derive) -> str | None:
@@ -145,7 +146,7 @@ def _wrong_case(leaf: Any, attribute: Derive) -> str | None:
 def _literals(leaf: Any) -> Iterator[tuple[str, str]]:
     """Yield each text that a leaf looks for, with those of its characters that must occur as they are."""
     if isinstance(leaf, Glob | Matches):
-        if not _IGNORES_CASE.search(leaf.pattern):
+        if not IGNORES_CASE.search(leaf.pattern):
             yield leaf.pattern, _NOT_LITERAL.sub("", leaf.pattern)
     else:
         texts = (*getattr(leaf, "values", ()), *getattr(leaf, "texts", ()), getattr(leaf, "text", None))

@@ -196,6 +196,7 @@ def test_a_point_in_a_string_gives_the_oracles_answer():
     )
     texts = [f"{lat}{comma}{lon}" for lat in numbers for comma in (",", ", ", " ") for lon in numbers]
     texts += ["POINT (1 1)", " point(1 1) ", "Point", "Paris, (1 1)", "1,1,1", "0.1000000000000000055,0.1"]
+    texts += ["POINT Z (1 1 9)", "POINT ZM (1 1 9 2)"]
     filters = ("p within box (-90, -180, 90, 180)", "p within box (0.1, 0.1, 1.5, 1.5)", "p within 1 km of (-1.5, 1)")
     matcher, population = opened(*filters), numbered(map(parse_filter, filters))
     for value in (*texts, {}, {"name": 1}, {"lat": 1}, [{}]):

@@ -10,6 +10,7 @@ import msgspec
 
 from tocsin.schemas.expression import Attribute, Compare, Derive, Leaf, Range
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_tree, format_value
+from tocsin.schemas.filters.text_order import describe_meant_leaves, find_meant_leaves
 from tocsin.schemas.functions.instants import END_OF_1970, from_epoch, to_datetime
 from tocsin.schemas.functions.numerals import to_number, wide_integers
 from tocsin.schemas.predicates import chains_of, inputs_of
@@ -66,8 +67,11 @@ def describe_wrong_unit(leaf: Leaf, event: Event) -> str | None:
 
 
 def describe_text_order(leaf: Leaf, event: Event) -> str | None:
-    """Return a message if a leaf orders numbers that are written as text."""
+    """Return a message if a leaf orders numbers, versions or IP addresses as text."""
     if isinstance(leaf, Range):
+        texts = [value for value in values_of(event, leaf.attribute) if isinstance(value, str)]
+        if meant := find_meant_leaves(leaf, texts):
+            return None if leaf_holds(meant[0], event) == leaf_holds(leaf, event) else describe_meant_leaves(meant)
         return _describe_quoted_bound(leaf, event)
     if not isinstance(leaf, Compare) or leaf.relation not in ("lt", "le", "gt", "ge"):
         return None

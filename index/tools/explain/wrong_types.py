@@ -41,6 +41,7 @@ from tocsin.schemas.expression import (
     Within,
 )
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_value
+from tocsin.schemas.filters.text_order import looks_like_version
 from tocsin.schemas.functions.addresses import address_key
 from tocsin.schemas.functions.derived import FUNCTIONS, NAME_FUNCTIONS, derived_values
 from tocsin.schemas.functions.geo import points_at
@@ -155,6 +156,8 @@ def _message(value: Value, wanted: list[str], attribute: Attribute) -> str:
     if TIME in wanted and _is_local(value):
         return f"{shown} has no time zone; give it one with to_time({name}, 'UTC')"
     problem = f"{shown} is {_type_of(value)}, not {' or '.join(wanted)}"
+    if NUMBER in wanted and isinstance(value, str) and looks_like_version(value, name) and not address_key(value):
+        return f"{problem}; compare versions as in {name} version >= {shown}"
     number = to_number(value)
     if TIME in wanted and number is not None:
         operand = Derive("to_number", attribute) if isinstance(value, str) else attribute

@@ -12,11 +12,11 @@ from tocsin.schemas.functions.pairs import ARITHMETIC
 from tocsin.schemas.predicates import chains_of, inputs_of
 from tocsin.schemas.semantics.logic.derived_results import result_type
 from tocsin.schemas.traits import Reads
+from tocsin.schemas.validation.impossible_texts import TIME_FUNCTIONS
 
 RECORD_PART: Final = re.compile(r"\$(?:key\Z|topic\Z|headers\.)")
 _NEARLY_RECORD_PART: Final = re.compile(r"\$(?:(?:key|topic|header)s?|partition|offset)(?:\Z|[.[])", re.IGNORECASE)
 
-_TIME_FUNCTIONS: Final = ("to_time", "period_start", "from_epoch_seconds", "from_epoch_millis")
 _NOUNS: Final[dict[type, str]] = {str: "a string", float: "a number", bool: "a boolean"}
 
 
@@ -71,7 +71,7 @@ def _to_number_remedy(attribute: Attribute) -> str:
 
 
 def _is_time(attribute: Attribute) -> bool:
-    return isinstance(attribute, Derive) and attribute.function in _TIME_FUNCTIONS
+    return isinstance(attribute, Derive) and attribute.function in TIME_FUNCTIONS
 
 
 def _type_of(attribute: Attribute) -> type | None:

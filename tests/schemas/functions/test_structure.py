@@ -55,6 +55,7 @@ def test_any_field_excludes_metadata_unless_it_is_named():
     [
         *({"lat": 60, "lon": 10}, {"latitude": "60", "longitude": "10.0"}, {"lat": 60, "lng": 10, "type": "shop"}),
         *([10, 60], [10, 60, 120.5], [[10, 60]], [None, "60, 10"], "POINT (10 60)", "point(10 60 5)"),
+        *("POINT Z (10 60 5)", "POINT M (10 60 5)", "POINT ZM (10 60 5 1)", "pointz(10 60 5)", "POINT(10 60 5 1)"),
         {"type": "Point", "coordinates": [10, 60]},
     ],
 )
@@ -67,6 +68,7 @@ def test_spellings_of_a_point(value):
     [
         *(60, "60", "60,10,5", "u4xsu", [60], [1, 2, 3, 4], [True, True], {"lat": 60}, {"lat": [60], "lon": [10]}),
         *({"lat": 91, "lon": 0}, {"lat": 0, "lon": 181}, {"lat": math.nan, "lon": 0}),
+        *("POINT Z EMPTY", "POINT (10 60 5 1 2)", "POINT (10 60, 11 61)", "POINT X (10 60 5)"),
         {"type": "LineString", "coordinates": [[10, 60], [11, 61]]},
     ],
 )

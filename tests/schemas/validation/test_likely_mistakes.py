@@ -1,16 +1,19 @@
 """A valid filter that is probably a mistake is accepted with a warning, however it is spelled."""
 
 import json
+import random
 from unittest import mock
 
 import pytest
 
 from tocsin import Matcher, ValidationError
 from tocsin.schemas.codecs.json_codec import encode_subscription
+from tocsin.schemas.expression import Contains, Derive, In
 from tocsin.schemas.filters.cached_parser import FilterCache
 from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.functions.derived import derived_values
 from tocsin.schemas.semantics.lint.analysis import lint_subscription
-from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS
+from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS, find_likely_mistakes
 
 
 def warnings_of(text):
@@ -39,6 +42,21 @@ def warnings_of(text):
         ("lower(a) matches '[A-Z]+'", "is not; write it in lower case"),
         ("upper(a) glob '*[a-f]'", "is not; write it in upper case"),
         ("words(a) contains all ('kim', 'Lee')", "'Lee' is not"),
+        ("words(a) ends with 'straße'", "write 'strasse'"),
+        ("words(a) in ('x', 'σεισμός')", "write 'σεισμόσ'"),
+        ("words(a) glob 'gro?e*ß' ignore case", "write 'ss'"),
+        ("lower(words(a)) matches '.*straße'", "write 'strasse'"),
+        ("stem(a, 'german') starts with 'straß'", "write 'strass'"),
+        ("words(a) ends with '.my-shop.example'", "single words"),
+        ("words(a) like 'e-mail_%'", "single words"),
+        ("words(a) = '地震'", "single words"),
+        ("words(a) != '.org'", "single words"),
+        ("unaccent(a) = 'Müller'", "write 'Muller'"),
+        ("unaccent(a) starts with any ('x', 'Køb') ignore case", "write 'kob'"),
+        ("lower(unaccent(a)) matches 'müller|meier'", "write 'muller'"),
+        ("words(unaccent(a)) = 'café'", "write 'cafe'"),
+        ("substring(a, 1, 2) in ('DE', 'AUT')", "'AUT' is longer"),
+        ("to_time(a) = '2026-05-01'", "= time '"),
         ("example.com/team has 'x'", "put the name in double quotes"),
         ("example.com/team > 'x'", "put the name in double quotes"),
         ("example.com/team != true", "put the name in double quotes"),
@@ -62,6 +80,9 @@ def test_a_likely_mistake_gets_one_warning(text, message):
     [
         *(r"a glob 'C:\\Users\\*'", r"a glob 'what\?*[a\]]'", r"a like 'C:\\_\%*'", "codes.404 > 1", "v1.x2 = 1"),
         *("a / b exists", "a.x / b in (1, 2)", "a * b > field(c)", "a - b < 1", "stem(a, 'english') = 'hous'"),
+        *("words(a) ends with '.example.org'", "words(a) ends with 'straße' ignore case", "lower(a) = 'straße'"),
+        *("unaccent(a) in ('Gießen', 'Malmö', 'Malmo')", "unaccent(a) has 'Köln'", "upper(words(a)) = 'X'"),
+        *(r"words(a) matches '^e-?mail\d{1,2}$'", "words(a) matches 'stra(ß|ss)e[ -]*'", "words(a) glob '*,5'"),
         *("lower(a) matches '[a-z]+[^A-Z]'", "upper(a) glob '[A-F][!a-z]'"),
         *("lower(a) in ('kim', 7)", "lower(a) contains 'K' ignore case", "lower(a) has 'Kim'", "* = 'A'", "true"),
         *(r"lower(a) matches '\S\p{Greek}\pL\x4A[A-Za-z](?P<Id>x)'", "upper(a) matches '(?i)kim'", "upper(a) > 'a'"),
@@ -69,6 +90,24 @@ def test_a_likely_mistake_gets_one_warning(text, message):
 )
 def test_an_ordinary_filter_gets_none(text):
     assert warnings_of(text) == []
+
+
+@pytest.mark.parametrize(
+    "chain", ["words", "unaccent", "unaccent words", "words unaccent", "unaccent lower", "words upper"]
+)
+def test_no_part_of_a_real_result_is_called_impossible(chain):
+    rng = random.Random(1)
+    pieces = [*"aeZß\u03a3éøİ\u0131ﬁ19.,':_- ·地ドア한국אב\"कि", "l'", ".js", "er_in", "e\u0301"]
+    for _ in range(300):
+        attribute = "a"
+        results = ["".join(rng.choices(pieces, k=6))]
+        for function in chain.split():
+            attribute = Derive(function, attribute)
+            results = [result for text in results for result in derived_values(function, (), text)]
+        for text in filter(None, results):
+            start, stop = sorted(rng.sample(range(len(text) + 1), 2))
+            assert find_likely_mistakes(In(attribute, (text,))) == []
+            assert find_likely_mistakes(Contains(attribute, text[start:stop])) == []
 
 
 def test_the_number_of_warnings_is_limited():
@@ -85,6 +124,11 @@ def test_a_matcher_warns_and_keeps_the_meaning():
 @pytest.mark.parametrize(
     ("text", "message"),
     [
+        *(("a < 1.10.0", "version < '1.10.0'"), ('a >= "v1.10.0-rc.1"', "version >= 'v1.10.0-rc.1'")),
+        *(("1.2.3 <= a", "version >= '1.2.3'"), ("a between '1.2.3' and 1.10.0", "version <= '1.10.0'")),
+        *(("a > 10.0.0.9", "in cidr"), ("a = 10.1.0.0/16", "in cidr '10.1.0.0/16'"), ("a in 10.0.0.0/8", "in cidr")),
+        ("a between '2.9.0' and '2.17.1'", "write a version between '2.9.0' and '2.17.1'"),
+        ("a between '10.0.0.8' and '10.0.0.15'", "'10.0.0.8/29'"),
         *(("price << 5", '"<"?'), ("price <<= 5.5", '"<="?'), ("name << 'm'", '"<"?')),
         *(("ip <<= inet '10.0.0.0/8'", '"in cidr"?'), ("ip << '2001:db8::/32'", '"in cidr"?')),
         *(("a in ('x', 'y') ignore case", "lower("), ("a contains all ('x') ignore case", "lower(")),

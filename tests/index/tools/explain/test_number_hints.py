@@ -106,3 +106,36 @@ def test_a_long_integer_that_is_ordered_against_text_gets_a_hint():
 )
 def test_a_right_filter_gets_no_hint(text, fields):
     assert outcome(text, fields)[1] is None
+
+
+@pytest.mark.parametrize(
+    ("text", "value", "meant"),
+    [
+        ("a < '2.17.1'", "2.9.1", "a version < '2.17.1'"),
+        ("a >= 'v1.10'", "v1.9", "a version >= 'v1.10'"),
+        ("a < '10'", "9.4.1", "a version < '10'"),
+        ("a >= '2.0.0'", "2.0.0-rc.1", "a version >= '2.0.0'"),
+        ("version < '3.10'", "3.9", "version version < '3.10'"),
+        ("a between '2.17.1' and '2.9.0'", "2.10.0", "a version between '2.9.0' and '2.17.1'"),
+        ("a between '10.0.0.0' and '10.0.0.255'", "10.0.0.9", "a in cidr '10.0.0.0/24'"),
+        ("a between 'fd00::' and 'fd00::1f'", "fd00::a", "a in cidr 'fd00::/123'"),
+    ],
+)
+def test_versions_and_addresses_that_are_ordered_as_text_get_their_operator(text, value, meant):
+    fields = {text.split()[0]: value}
+    holds, hint = outcome(text, fields)
+    assert parse_filter(hint.partition("write ")[2].partition(";")[0]) == parse_filter(meant)
+    assert outcome(meant, fields) == (not holds, None)
+
+
+@pytest.mark.parametrize(
+    ("text", "value"),
+    [("a < '2.17.1'", "2.14.0"), ("a >= '2026.03.01'", "2026.03.01-08"), ("a < '3.10'", "3.9"), ("a < '1.2.3'", "0x")],
+)
+def test_a_range_of_strings_that_may_be_meant_so_gets_no_hint(text, value):
+    assert outcome(text, {"a": value})[1] is None
+
+
+def test_a_version_that_is_compared_with_a_number_is_not_sent_to_to_number():
+    found = evidence(parse_filter("release >= 3.10"), decode_event(b'{"release": "3.9"}'))
+    assert found.wrong_type.endswith("as in release version >= '3.9'")

@@ -76,3 +76,8 @@ def test_a_geometry_does_not_fail_the_query(spark, request):
     shapes = spark.sql(f"SELECT {shape} AS place, array({shape}) AS places, 1 AS n")
     assert match(shapes, matcher_of("n = 1")).select("matches").first().matches
     assert "'place' is a geometry" in warnings_of(match, shapes, matcher_of("place within 1 km of (2, 1)"))[0]
+
+
+def test_a_number_that_is_not_finite_is_a_string_only_in_a_variant(spark):
+    events = spark.sql("SELECT double('NaN') d, double('NaN')::variant v, double('-inf')::variant w")
+    assert match(events, matcher_of("d not exists and v = 'NaN' and w = '-Infinity'")).first().matches
