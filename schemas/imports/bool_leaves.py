@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any, Final
 
-from tocsin.schemas.expression import And, Exists, Expression, Glob, Matches, Or, StartsWith
+import regex
+
+from tocsin.schemas.expression import And, Expression, Glob, In, Matches, Or, StartsWith
 from tocsin.schemas.filters.like import literal_glob
 from tocsin.schemas.imports.bool_clauses import Query, apply_boost, to_expression
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
 from tocsin.schemas.imports.bool_options import get_choice, get_slop, has_analyzer, is_neutral, read_options
 from tocsin.schemas.imports.bool_places import convert_box, convert_distance
-from tocsin.schemas.imports.bool_presence import allow_omitted
+from tocsin.schemas.imports.bool_presence import allow_omitted, has_value
 from tocsin.schemas.imports.bool_texts import TextSearch, check_terms
-from tocsin.schemas.imports.bool_values import as_text, equals_any, in_range
+from tocsin.schemas.imports.bool_values import as_text, equals_any, in_range, unquote_exactly
 from tocsin.schemas.imports.lucene_patterns import re2_pattern
 from tocsin.schemas.imports.parts import (
     combine,
@@ -30,6 +33,9 @@ from tocsin.schemas.limits import describe_value
 BOUNDS: Final = {"gt": "gt", "gte": "ge", "lt": "lt", "lte": "le"}
 
 Options = dict[str, Any]
+
+_LITERAL: Final = re.compile(r"(?:\\.|[^\\*?])++", re.DOTALL)
+_ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
 
 _OPTIONS_BESIDE_FIELD: Final = ("terms", "geo_distance", "geo_bounding_box")
 """The queries whose options are next to the field instead of inside it."""
@@ -87,7 +93,13 @@ def _term(field: Field, options: Options, path: str, context: Context) -> Expres
     if "boost" in options:
         raise unsupported_error("a term cannot have both case_insensitive and boost; remove one", path)
     check_kind(field, ("keyword", "text"), path)
-    return text_leaf(Glob, field.terms, literal_glob(expect_string(value, path)), True)
+    test = text_leaf(Glob, field.terms, literal_glob(_fold(field, as_text(value), True)), True)
+    unquoted = unquote_exactly(as_text(value).lower())
+    return Or((test, In(field.attribute, tuple(unquoted)))) if unquoted else test
+
+
+def _fold(field: Field, text: str, ignore_case: bool) -> str:
+    return field.normalise(text.lower() if ignore_case and field.kind == "text" else text)
 
 
 def _terms(field: Field, options: Options, path: str, context: Context) -> Expression:
@@ -127,24 +139,38 @@ def _range(field: Field, options: Options, path: str, context: Context) -> Expre
         for end, bound in ends.items()
         if bound is not None
     }
-    return in_range(field, bounds, options, path, context) if bounds else Exists(field.name)
+    return in_range(field, bounds, options, path, context) if bounds else has_value(field, path, context)
 
 
 def _prefix(field: Field, options: Options, path: str, context: Context) -> Expression:
     text = _pattern(field, options.get("value"), path, context)
-    return text_leaf(StartsWith, field.terms, field.normalise(text), get_flag(options, "case_insensitive", path))
+    ignore_case = get_flag(options, "case_insensitive", path)
+    return text_leaf(StartsWith, field.terms, _fold(field, text, ignore_case), ignore_case)
 
 
 def _wildcard(field: Field, options: Options, path: str, context: Context) -> Expression:
     if {"value", "wildcard"} <= options.keys():
         raise unsupported_error("value and wildcard both set the pattern; keep one", path)
-    pattern = field.normalise(_pattern(field, options.get("value", options.get("wildcard")), path, context))
-    return text_leaf(Glob, field.terms, escape_for_glob(pattern, "["), get_flag(options, "case_insensitive", path))
+    pattern = _pattern(field, options.get("value", options.get("wildcard")), path, context)
+    ignore_case = get_flag(options, "case_insensitive", path)
+    if field.kind == "text":  # folding can turn a full-width sign into a wildcard, so each literal is escaped again
+        pattern = _LITERAL.sub(lambda run: literal_glob(_fold(field, _ESCAPE.sub(r"\1", run[0]), ignore_case)), pattern)
+    else:
+        pattern = escape_for_glob(field.normalise(pattern), "[")
+    return text_leaf(Glob, field.terms, pattern, ignore_case)
 
 
 def _regexp(field: Field, options: Options, path: str, context: Context) -> Expression:
     pattern = re2_pattern(_pattern(field, options.get("value"), path, context), path)
     ignore_case = get_flag(options, "case_insensitive", path) or field.options.get("normalizer")
+    for letter in regex.findall(r"\X", pattern) if field.kind == "text" else ():
+        folded = field.normalise(letter)
+        if folded != letter and not (ignore_case and len(folded) == 1 and folded == letter.casefold()):
+            context.note_ambiguity(
+                f"the expression is tested on folded words, which have {folded!r:.20} for {letter!r:.20}; write that",
+                path,
+            )
+            break
     return Matches(field.terms, ("(?i)" if ignore_case else "") + f"(?s:{pattern})")
 
 

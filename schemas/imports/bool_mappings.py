@@ -10,6 +10,7 @@ from tocsin.schemas.expression import Attribute, Derive
 from tocsin.schemas.filters.like import literal_glob
 from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.functions.texts import glob_regex
+from tocsin.schemas.functions.words import prepare
 from tocsin.schemas.imports.bool_settings import IndexSettings
 from tocsin.schemas.imports.parts import (
     TypeMismatch,
@@ -71,6 +72,8 @@ class Field(NamedTuple):
         Whether the fields below it are indexed only if they are mapped (``"dynamic": false``).
     caveat
         The warning for each query on the field, if the converted filter can differ from Elasticsearch.
+    ignores_malformed
+        Whether Elasticsearch accepts a value that does not fit the type, without indexing it.
     """
 
     name: str
@@ -81,6 +84,7 @@ class Field(NamedTuple):
     is_searchable: bool = True
     is_closed: bool = False
     caveat: str | None = None
+    ignores_malformed: bool = False
 
     @property
     def attribute(self) -> Attribute:
@@ -106,7 +110,9 @@ class Field(NamedTuple):
         return self.options.get("type") in ("flattened", "flat_object")
 
     def normalise(self, term: str) -> str:
-        """Apply the field's normalizer to a term of a query."""
+        """Spell a term of a query as `terms` would. On a text field, one with a capital stays and finds nothing."""
+        if self.kind == "text" and term == term.lower():
+            return prepare(term) or term
         return term.lower() if self.options.get("normalizer") else term
 
 
@@ -150,9 +156,13 @@ class Context:
             for name, found in self.fields.items()
             if found.kind not in ("object", "nested")
             and found.is_searchable
-            and (found.nested == self.nested or self._included(found.nested))
+            and self.can_see(found)
             and full_match(regex, name)
         ]
+
+    def can_see(self, found: Field) -> bool:
+        """Return whether a field is indexed in the current document, and not only in another nested one."""
+        return found.nested == self.nested or self._included(found.nested)
 
     def expand(self, pattern: str, path: str = "") -> list[str]:
         """Return the selected fields that Tocsin can search for a text, and warn if Elasticsearch searches more."""
@@ -228,7 +238,7 @@ class Context:
                 )
         if found.kind == "copied":
             raise unsupported_error(f"copy_to fills {name!r:.60}, so events lack it; query its source fields", path)
-        if found.nested != self.nested and not self._included(found.nested):
+        if not self.can_see(found):
             raise unsupported_error(
                 f"{name!r:.60} never matches here, because its nested path is {found.nested or None!r:.60}; put the "
                 "clause in a nested query with the field's path",
@@ -284,7 +294,7 @@ def read_mapping(mapping: Any, path: str) -> IndexFields:
         )
     root = _field("", found, Field(""), path)
     fields = dict(_fields(found["properties"], root, f"{path}.properties", 0))
-    fields |= {name: one._replace(caveat=_caveat(one, settings)) for name, one in fields.items()}
+    fields |= {name: _apply_settings(one, settings) for name, one in fields.items()}
     copied = {target for one in fields.values() for target in _copy_targets(one, path)}
     fields |= {name: one._replace(kind="copied") for name, one in fields.items() if one.name in copied}
     fields |= {name: Field(name, "copied") for name in copied - fields.keys()}
@@ -314,6 +324,12 @@ def _field(name: str, definition: Any, parent: Field, path: str) -> Field:
     is_searchable = parent.is_searchable and not is_hidden and definition.get("enabled") not in _OFF
     is_closed = definition["dynamic"] in _OFF if "dynamic" in definition else parent.is_closed
     return Field(name, kind, definition, parent.nested, is_searchable=is_searchable, is_closed=is_closed)
+
+
+def _apply_settings(found: Field, settings: IndexSettings) -> Field:
+    default = settings.ignores_malformed and found.kind in ("number", "boolean", "date", "ip", "geo_point", "geo_shape")
+    ignores_malformed = found.options.get("ignore_malformed", default) not in _OFF
+    return found._replace(caveat=_caveat(found, settings), ignores_malformed=ignores_malformed)
 
 
 def _caveat(found: Field, settings: IndexSettings) -> str | None:

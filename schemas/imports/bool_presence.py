@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import operator
+from typing import Final
 
 from tocsin.schemas.expression import (
     And,
+    Cidr,
     Derive,
     Exists,
     Expression,
@@ -23,6 +25,9 @@ from tocsin.schemas.imports.bool_mappings import SCALAR_KINDS, Context, Field
 from tocsin.schemas.imports.bool_values import as_text
 from tocsin.schemas.imports.parts import combine, expect_scalar, unsupported_error
 
+_MAX_LISTED_FIELDS: Final = 100
+"""The most fields of an object to test one by one for the sake of rare values. Each adds leaves to the filter."""
+
 
 def convert_exists(name: str, path: str, context: Context) -> Expression:
     """Convert ``exists`` on a field or a pattern. An object exists if a searchable field below it has a value."""
@@ -37,20 +42,61 @@ def convert_exists(name: str, path: str, context: Context) -> Expression:
         if not field.is_searchable:
             continue
         if field.kind not in ("object", "nested"):
-            tests.append(allow_omitted(field, Exists(field.name), path))
+            tests.append(allow_omitted(field, has_value(field, path, context), path))
         if field.kind not in SCALAR_KINDS or field.is_flattened:
             tests.append(_any_below(name, field.name, path, context))
     return combine(Or, tests)
+
+
+def has_value(field: Field, path: str, context: Context) -> Expression:
+    """Return the test that a field has a value that Elasticsearch indexes. A numeric field takes "" for null."""
+    if field.ignores_malformed and field.kind == "ip":
+        return Cidr(field.attribute, ("0.0.0.0/0", "::/0"))
+    if field.ignores_malformed:
+        context.note_ambiguity(
+            f"{field.label} has ignore_malformed, so a value that does not fit its type can exist here, but not in "
+            "Elasticsearch; query a range of valid values, or remove the option to accept the difference",
+            path,
+        )
+    return Exists(Derive("to_number", field.attribute) if field.kind == "number" else field.attribute)
 
 
 def _any_below(parent: str, attribute: str, path: str, context: Context) -> Expression:
     """Return the test for a value below an object, which has the full name ``parent``."""
     prefix = f"{parent}." if parent else ""
     fields = [field for name, field in context.fields.items() if f"{name}.".startswith(prefix)]
-    if all(field.is_searchable and not (field.kind == "object" and field.is_closed) for field in fields):
-        return Exists(Derive("fields", attribute))
-    names = dict.fromkeys(context.fields[name].name for name in context.select(f"{prefix}*"))
-    return combine(Or, [Exists(context.relative(name, path)) for name in names])
+    if not all(field.is_searchable and not (field.kind == "object" and field.is_closed) for field in fields):
+        return combine(Or, _mapped_values(prefix, path, context))
+    anything = Exists(Derive("fields", attribute))
+    hidden = [
+        field._replace(is_below=True) for field in fields if field.kind == "nested" and not context.can_see(field)
+    ]
+    typed = [
+        field for field in fields if context.can_see(field) and (field.kind == "number" or field.ignores_malformed)
+    ]
+    if not parent or not (hidden or typed):
+        return anything
+    if sum(map(context.can_see, fields)) > _MAX_LISTED_FIELDS:
+        if hidden or any(field.ignores_malformed for field in typed):
+            context.note_ambiguity(
+                f"{parent!r:.60} has too many fields to leave out nested or malformed values; name the fields", path
+            )
+        return anything
+    # A field that the mapping lacks counts too. It can be told from these fields only where they are absent.
+    absent = [NotExists(field._replace(name=context.relative(field.name, path)).attribute) for field in hidden + typed]
+    return combine(Or, [*_mapped_values(prefix, path, context), And((anything, *absent))])
+
+
+def _mapped_values(prefix: str, path: str, context: Context) -> list[Expression]:
+    """Return the tests for a value in each searchable field whose full name has the prefix."""
+    tests = []
+    for name in context.select(f"{prefix}*"):
+        field = context.fields[name]
+        field = field._replace(name=context.relative(field.name, path))
+        tests.append(has_value(field, path, context))
+        if field.kind not in (*SCALAR_KINDS, "alias", "copied") or field.is_flattened:
+            tests.append(Exists(Derive("fields", field.name)))
+    return list(dict.fromkeys(tests))
 
 
 def allow_omitted(field: Field, test: Expression, path: str) -> Expression:

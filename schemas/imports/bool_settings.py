@@ -21,11 +21,14 @@ class IndexSettings:
     ----------
     default_fields
         The fields that a query string searches if it names none.
+    ignores_malformed
+        The default of the fields' option ``ignore_malformed``.
     """
 
     def __init__(self, settings: Any, path: str) -> None:
         flat = {name.removeprefix("index."): value for name, value in _flatten(settings, "", path, 0)}
         self.default_fields = expect_strings(flat.get("query.default_field", "*"), path)
+        self.ignores_malformed = flat.get("mapping.ignore_malformed") in (True, "true")
         self._definitions: dict[tuple[str, str], dict[str, Any]] = {}
         for name, value in flat.items():
             match name.split(".", 3):

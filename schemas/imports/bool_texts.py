@@ -17,8 +17,8 @@ from tocsin.schemas.imports.bool_values import (
     equals_any,
     guess_kind,
     note_two_readings,
-    unquote,
     unquote_exactly,
+    unquote_term,
 )
 from tocsin.schemas.imports.parts import TypeMismatch, combine, text_leaf, unsupported_error
 from tocsin.schemas.limits import describe_value
@@ -127,7 +127,7 @@ class TextSearch:
             return self.whole_value(field, term)
         if _EMOJI.fullmatch(term):
             return Contains(field.attribute, term)
-        values = unquote_exactly(term) if written is None else unquote(as_text(written))
+        values = unquote_exactly(term) if written is None else unquote_term(as_text(written))
         exact = [self.whole_value(field._replace(kind=None), one) for one in values]
         return any_of([*exact, Keywords(field.attribute, any=(term,))])
 

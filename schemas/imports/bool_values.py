@@ -12,11 +12,11 @@ import math
 import operator
 import re
 from collections.abc import Mapping, Sequence
-from ipaddress import ip_address, summarize_address_range
+from decimal import Decimal
 from typing import Any, Final
 
 from tocsin.schemas.expression import Attribute, Cidr, Derive, Expression, In, Or, Range
-from tocsin.schemas.functions.addresses import address_key, parse_network
+from tocsin.schemas.functions.addresses import address_key, covering_networks, parse_network
 from tocsin.schemas.imports.bool_dates import check_absolute, date_range, looks_like_date
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
 from tocsin.schemas.imports.parts import TypeMismatch, combine, expect_network, unsupported_error
@@ -55,7 +55,7 @@ def equals_any(field: Field, values: Sequence[Value], weight: float | None, path
     if field.kind == "ip":
         return Cidr(field.attribute, tuple(expect_network(value, path) for value in values))
     if field.kind == "number":
-        return _in(Derive("to_number", field.attribute), [_expect_number(value, path) for value in values], weight)
+        return _equals_number(field, values, weight, path)
     if field.kind == "boolean":
         return _in(field.attribute, [form for value in values for form in _boolean_forms(value, path)], weight)
     texts = [field.normalise(as_text(value)) for value in values]
@@ -67,6 +67,18 @@ def equals_any(field: Field, values: Sequence[Value], weight: float | None, path
     )
 
 
+def _equals_number(field: Field, values: Sequence[Value], weight: float | None, path: str) -> Expression:
+    """Compare numbers. An ``unsigned_long`` beyond 63 bits is compared by its digits, because its double is rounded."""
+    lists: dict[Attribute, list[Value]] = {}
+    for value in values:
+        number = _expect_number(value, path)
+        if field.options.get("type") == "unsigned_long" and number > INT64_MAX:
+            lists.setdefault(field.attribute, []).append(f"{Decimal(as_text(value)).normalize():f}")
+        else:
+            lists.setdefault(Derive("to_number", field.attribute), []).append(number)
+    return combine(Or, [_in(attribute, listed, weight) for attribute, listed in lists.items()])
+
+
 def _unmapped_equals_any(
     field: Field, values: Sequence[Value], weight: float | None, path: str, context: Context
 ) -> Expression:
@@ -76,7 +88,7 @@ def _unmapped_equals_any(
             guessed.setdefault(kind, []).append(value)
     for kind, (first, *_) in guessed.items():
         note_two_readings(field, first, kind, path, context)
-    tests = [_in(field.attribute, [*values, *(one for value in values for one in unquote(value))], weight)]
+    tests = [_in(field.attribute, [*values, *(one for value in values for one in unquote_term(value))], weight)]
     tests.extend(date_range(field, {"ge": date, "le": date}, {}, path) for date in guessed.get("date", ()))
     if "ip" in guessed:
         tests.append(equals_any(field._replace(kind="ip"), guessed["ip"], None, path, context))
@@ -107,10 +119,24 @@ def in_range(
     if field.kind == "ip":
         return _address_range(field.attribute, bounds, path)
     if field.kind == "number":
-        return _range(
-            Derive("to_number", field.attribute), {name: _expect_number(one, path) for name, one in bounds.items()}
-        )
-    return _range(field.terms, {name: field.normalise(as_text(bound)) for name, bound in bounds.items()})
+        numbers = {name: _expect_number(one, path) for name, one in bounds.items()}
+        if field.options.get("type") == "unsigned_long" and any(map(_is_rounded, bounds, bounds.values())):
+            context.note_ambiguity(
+                f"a range rounds the values of {field.label} above {INT64_MAX}, so one within 2,048 of a bound can "
+                "fall on the wrong side; list exact values with terms, or map the field as double to accept that",
+                path,
+            )
+        return _range(Derive("to_number", field.attribute), numbers)
+    written = {name: as_text(bound) for name, bound in bounds.items()}
+    folded = {name: field.normalise(bound) for name, bound in written.items()}
+    return _range(field.terms, written if field.kind == "text" and not is_ordered(folded) else folded)
+
+
+def _is_rounded(end: str, bound: Value) -> bool:
+    """Return whether a bound has the same double as the nearest ``unsigned_long`` that it must be told from."""
+    exact = Decimal(as_text(bound))
+    neighbour = math.ceil(exact) - 1 if end in ("ge", "lt") else math.floor(exact) + 1
+    return INT64_MAX < neighbour < 2**64 and float(neighbour) == _as_number(bound)
 
 
 def _unmapped_range(field: Field, bounds: Mapping[str, Value], path: str, context: Context) -> Expression:
@@ -152,14 +178,8 @@ def _address_range(attribute: Attribute, bounds: Mapping[str, Value], path: str)
     if families not in ({"4"}, {"6"}):
         error = TypeMismatch if "" in families else unsupported_error
         raise error("the bounds on an ip field must be addresses, both IPv4 or both IPv6", path)
-    size = 4 if families == {"4"} else 16
-    numbers = {name: int(key[1:], 16) for name, key in keys.items()}
-    low = numbers.get("ge", numbers.get("gt", -1) + 1)
-    high = numbers.get("le", numbers.get("lt", 256**size) - 1)
-    if low > high:
-        return Or(())
-    ends: Any = (ip_address(end.to_bytes(size)) for end in (low, high))
-    return Cidr(attribute, tuple(map(str, summarize_address_range(*ends))))
+    networks = covering_networks(keys)
+    return Cidr(attribute, networks) if networks else Or(())
 
 
 def _range(attribute: Attribute, bounds: Any) -> Expression:
@@ -179,6 +199,11 @@ def unquote(value: Value) -> list[Value]:
         return []
     found = _BOOLEANS.get(value, _as_number(value))
     return [] if found is None else [found]
+
+
+def unquote_term(value: Value) -> list[Value]:
+    """Like `unquote`, but without the double of a long integer, which would equal its neighbours too."""
+    return [one for one in unquote(value) if not (isinstance(one, float) and as_text(value).isdigit())]
 
 
 def unquote_exactly(text: str) -> list[Value]:

@@ -46,8 +46,9 @@ def _simple_query_string(options: Options, path: str, context: Context, depth: i
 
 def _multi_match(options: Options, path: str, context: Context, depth: int) -> Expression:
     search = replace(_read_search(options, "operator", path, context), slop=get_slop(options, "slop", path))
-    query = search.text(expect_scalar(options.get("query"), path), options.get("minimum_should_match"))
-    if get_choice(options, "zero_terms_query", ("all", "none"), "none", path) == "all" and query is None:
+    value = expect_scalar(options.get("query"), path)
+    query = search.text(value, options.get("minimum_should_match"))
+    if get_choice(options, "zero_terms_query", ("all", "none"), "none", path) == "all" and search.lacks_terms(value):
         return And(())
     return _finish(query, {**options, "minimum_should_match": None}, search)
 

@@ -9,13 +9,13 @@ from itertools import count
 from typing import Final, NamedTuple
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import Exists, Expression, Or, Range
+from tocsin.schemas.expression import Expression, Or, Range
 from tocsin.schemas.functions.words import normalise
 from tocsin.schemas.imports.bool_clauses import Clause, Query, any_of, boost_query, to_expression
 from tocsin.schemas.imports.bool_dates import looks_like_date
 from tocsin.schemas.imports.bool_leaves import LEAVES
 from tocsin.schemas.imports.bool_mappings import Field
-from tocsin.schemas.imports.bool_presence import allow_omitted, convert_exists
+from tocsin.schemas.imports.bool_presence import allow_omitted, convert_exists, has_value
 from tocsin.schemas.imports.bool_texts import TextSearch, check_terms
 from tocsin.schemas.imports.bool_values import as_text, guess_kind, in_range, is_ordered, unquote
 from tocsin.schemas.imports.parts import TypeMismatch, escape_for_glob, unsupported_error
@@ -88,6 +88,12 @@ class Search:
             return query if query is None or minimum is None else to_expression(query, texts.path, minimum)
 
         return self._each(convert)
+
+    def lacks_terms(self, value: Value) -> bool:
+        """Return whether a text has no terms in one of the fields. A phrase is one term of a keyword field."""
+        is_phrase = self.type in ("phrase", "phrase_prefix") and not self.texts.is_analysed
+        targets = [target for target in self._targets() if not (is_phrase and target.field.kind == "keyword")]
+        return any(target.texts.analyse(target.field, value) == [] for target in targets)
 
     def phrase(self, text: str, slop: int | None) -> Query | None:
         """Return the query for a text in quotes."""
@@ -232,7 +238,7 @@ class Search:
 
     def _range(self, field: Field, texts: TextSearch, written: Mapping[str, str]) -> Expression:
         if not written:
-            return Exists(field.attribute)
+            return has_value(field, texts.path, texts.context)
         bounds: Mapping[str, Value] = written
         is_date = field.kind == "date" or (field.kind is None and all(map(looks_like_date, written.values())))
         if field.kind == "text":
