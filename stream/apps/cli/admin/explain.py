@@ -22,6 +22,7 @@ from tocsin.stream.apps.cli.support.options import (
     JsonOption,
     RecordsOption,
     SetOption,
+    TextColumnOption,
     print_warning,
     printable,
     require_utf8,
@@ -69,6 +70,7 @@ def explain(
         str | None,
         typer.Option(metavar="TEXT", help="Seed for ties. With job.rotate_ties, the job uses TOPIC/PARTITION/OFFSET."),
     ] = None,
+    text_column: TextColumnOption = None,
 ) -> None:
     """Show why an indexed subscription does or does not match an event. Needs no broker.
 
@@ -82,7 +84,7 @@ def explain(
     from tocsin.stream.apps.cli.support.inputs.reader import read_event
 
     file = _event_file(first, second)
-    event = read_event(file, settings.limits, event_time(time), records, settings.events.format, snapshot)
+    event = read_event(file, settings.limits, event_time(time), records, settings.events.format, snapshot, text_column)
     if second is None:
         _explain_nearest(snapshot, event, limit, json)
     else:

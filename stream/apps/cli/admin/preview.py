@@ -17,6 +17,7 @@ from tocsin.stream.apps.cli.support.options import (
     RecordsOption,
     ScopeOption,
     SetOption,
+    TextColumnOption,
     ThresholdOption,
     load,
     print_warning,
@@ -78,6 +79,7 @@ def preview(
     sum_: policy_options.SumOption = None,
     over: policy_options.OverOption = None,
     keep_window: policy_options.KeepWindowOption = False,
+    text_column: TextColumnOption = None,
 ) -> None:
     """Run a filter over the latest events, or a random sample of a file, without subscribing. Needs no job.
 
@@ -103,7 +105,7 @@ def preview(
     with warnings_after_events() as (warn, events):
         text = read_argument(filter_)
         subscription = parse_subscription(text, settings, mode, threshold, policy, read_scope(scope), warn)
-        drawn = draw_sample(events_file, settings, sample, records, [subscription])
+        drawn = draw_sample(events_file, settings, sample, records, [subscription], text_columns=text_column)
         events += drawn.events
     if subscription.alert is not None and events_file is not None:
         print_warning(
@@ -120,7 +122,13 @@ def preview(
 
 
 def draw_sample(
-    file: str | None, settings: Settings, size: int, records: str | None = None, readers: Readers = (), seed: int = 0
+    file: str | None,
+    settings: Settings,
+    size: int,
+    records: str | None = None,
+    readers: Readers = (),
+    seed: int = 0,
+    text_columns: list[str] | None = None,
 ) -> Sample:
     """Return a random sample of a file's events, or the latest events of the topic. Fail if there are none."""
     from tocsin.stream.apps.cli.support.sample import report_skipped, sample_of_file, sample_of_topic
@@ -128,7 +136,7 @@ def draw_sample(
     if file is None:
         sample = sample_of_topic(settings, size)
     else:
-        sample = sample_of_file(file, settings, size, seed, records, readers)
+        sample = sample_of_file(file, settings, size, seed, records, readers, text_columns)
     report_skipped(sample, settings)
     if not sample.events:
         raise TocsinError("there are no events to match; pass a file of events, or publish some")

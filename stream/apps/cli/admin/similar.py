@@ -19,6 +19,7 @@ from tocsin.stream.apps.cli.support.options import (
     JsonOption,
     RecordsOption,
     SetOption,
+    TextColumnOption,
     print_message,
     printable,
     read_argument,
@@ -51,6 +52,7 @@ def similar(
     ] = False,
     sample: Annotated[int, typer.Option(min=1, metavar="N", help="Number of events to compare on.")] = 1000,
     records: RecordsOption = None,
+    text_column: TextColumnOption = None,
 ) -> None:
     """List the indexed subscriptions that are equivalent to a filter, then the most similar ones.
 
@@ -73,7 +75,8 @@ def similar(
 
     shared = None
     if events is not None or recent:
-        shared = find_shared_matches(snapshot, wanted, draw_sample(events, settings, sample, records, [wanted]).events)
+        drawn = draw_sample(events, settings, sample, records, [wanted], text_columns=text_column)
+        shared = find_shared_matches(snapshot, wanted, drawn.events)
     locations = live_addresses(snapshot)
     found = find_similar(
         with_progress(read_subscriptions(snapshot, locations), len(locations), "comparing"), wanted, limit, shared

@@ -15,6 +15,7 @@ from tocsin.stream.apps.cli.support.options import (
     JsonOption,
     RecordsOption,
     SetOption,
+    TextColumnOption,
     lower_priority,
     print_warning,
     printable,
@@ -66,6 +67,7 @@ def verify(
     probe: Annotated[
         str | None, typer.Option(metavar="TOPIC/SEED", help="Match the event that the job made up for --id.")
     ] = None,
+    text_column: TextColumnOption = None,
 ) -> None:
     """Compare the index's matches for real events with brute-force evaluation of every subscription.
 
@@ -91,7 +93,7 @@ def verify(
         chosen, report = rematch_probe(settings, snapshot, topic, probe_seed, _parse_id(id_))
     elif position is None:
         settings, snapshot = open_snapshot(context, index, version, config, overrides)
-        chosen = draw_sample(events_file, settings, sample, records, seed=seed)
+        chosen = draw_sample(events_file, settings, sample, records, seed=seed, text_columns=text_column)
         report = compare_with_oracle(snapshot, chosen.events, seed, seconds)
     else:
         from tocsin.stream.apps.preview.rematch import rematch

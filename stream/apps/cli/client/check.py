@@ -18,6 +18,7 @@ from tocsin.stream.apps.cli.support.options import (
     RecordsOption,
     ScopeOption,
     SetOption,
+    TextColumnOption,
     ThresholdOption,
     load,
     print_message,
@@ -53,6 +54,7 @@ def check(
     records: RecordsOption = None,
     time: TimeOption = None,
     scope: ScopeOption = None,
+    text_column: TextColumnOption = None,
 ) -> None:
     """Test whether a filter matches an event and print the score. Needs no broker.
 
@@ -72,7 +74,7 @@ def check(
             text = weigh_subscription(subscription, term_weights)
             weighted = parse_subscription(text, settings, mode, threshold, warn=warn)
             subscription = replace(weighted, scope=subscription.scope)
-        options = records, settings.events.format, [subscription]
+        options = records, settings.events.format, [subscription], text_column
         event = read_event(event_file, settings.limits, event_time(time), *options)
         events.append(event)
     points = match_subscription(subscription, event)

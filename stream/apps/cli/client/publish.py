@@ -13,6 +13,7 @@ from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
     RecordsOption,
     SetOption,
+    TextColumnOption,
     load,
     print_message,
     print_warning,
@@ -52,9 +53,7 @@ def publish(
     ] = False,
     config: ConfigOption = None,
     overrides: SetOption = None,
-    text_column: Annotated[
-        list[str] | None, typer.Option(metavar="NAME", help="Keep this CSV column as text. Repeatable.")
-    ] = None,
+    text_column: TextColumnOption = None,
     records: RecordsOption = None,
     header: Annotated[
         list[str] | None, typer.Option(metavar="NAME=VALUE", help="Give every event this header. Repeatable.")

@@ -12,6 +12,7 @@ from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
     RecordsOption,
     SetOption,
+    TextColumnOption,
     load,
     print_message,
     printable,
@@ -41,6 +42,7 @@ def terms_learn(
     config: ConfigOption = None,
     overrides: SetOption = None,
     records: RecordsOption = None,
+    text_column: TextColumnOption = None,
 ) -> None:
     """Learn keyword weights from events and print them as JSON.
 
@@ -55,7 +57,10 @@ def terms_learn(
     from tocsin.stream.apps.cli.support.open_index import with_progress
     from tocsin.stream.apps.cli.support.sample import sample_of_file, sample_of_topic
 
-    drawn = sample_of_topic(settings, sample) if file is None else sample_of_file(file, settings, sample, 0, records)
+    if file is None:
+        drawn = sample_of_topic(settings, sample)
+    else:
+        drawn = sample_of_file(file, settings, sample, 0, records, text_columns=text_column)
     if drawn.refused:
         print_message(f"skipped {format_count(drawn.refused, 'record')} that could not be read as an event")
     events = with_progress(drawn.events, len(drawn.events), "reading words")

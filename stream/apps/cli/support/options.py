@@ -70,6 +70,9 @@ RecordsOption = Annotated[
     str | None,
     typer.Option(metavar="NAME", help="In a JSON file, the events are the items of this array; may be dotted."),
 ]
+TextColumnOption = Annotated[
+    list[str] | None, typer.Option(metavar="NAME", help="Keep this CSV column as text. Repeatable.")
+]
 LabelFilterOption = Annotated[
     list[str] | None, typer.Option(metavar="NAME=VALUE", help="List only those with this label. Repeatable.")
 ]

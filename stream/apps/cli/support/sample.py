@@ -31,7 +31,13 @@ NULL_NOTE = (
 
 
 def sample_of_file(
-    name: str, settings: Settings, size: int, seed: int, records: str | None = None, readers: Readers = ()
+    name: str,
+    settings: Settings,
+    size: int,
+    seed: int,
+    records: str | None = None,
+    readers: Readers = (),
+    text_columns: list[str] | None = None,
 ) -> Sample:
     """Draw a uniform reservoir sample from a file (``-`` for stdin). Events get the current time.
 
@@ -44,7 +50,8 @@ def sample_of_file(
     chosen: list[tuple[int, Record, Event]] = []
     seen = refused = tombstones = nulls = 0
     with open_lines(name) as file:
-        for record in RecordReader(file, settings.limits, records=records, readers=readers):
+        reader = RecordReader(file, settings.limits, text_columns=text_columns or (), records=records, readers=readers)
+        for record in reader:
             try:
                 event = decode_record(record, lambda value: decode(value, *options))
             except BadRecord as error:

@@ -8,6 +8,7 @@ import json
 import pytest
 
 from tests.support.stream.console import in_process
+from tests.support.stream.index_commands import flights_index, tocsin
 from tocsin import Limits, TocsinError
 from tocsin.stream.apps.cli.support.inputs import source
 from tocsin.stream.apps.cli.support.inputs.csv_records import csv_records
@@ -137,6 +138,67 @@ def test_null_markers_alone_and_in_a_column_that_is_kept_as_text(capsys):
 def test_an_amount_that_stays_text_is_reported(cell, capsys):
     assert read(f"payee,amount\nCafe,{cell}\n")[0]["amount"] == cell
     assert "stays text; to compare numbers" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("title", ["", "Fleet,,,,\nOwner,Ann,,,\n,,,,\n"])
+@pytest.mark.parametrize("third", ["DE", "7"])
+@pytest.mark.parametrize("noted", [[0], [1], [60], [98], [119], [3, 8], range(10, 120)])
+def test_a_note_beside_a_table_leaves_its_header_and_rows(title, third, noted):
+    notes = {n: ("ask,", ",sold")[n % 2] for n in noted}
+    rows = "".join(f"S{n},Kiel,{third},{notes.get(n, ',')}\n" for n in range(120))
+    events = read(f"{title}ship,port,flag,,\n{rows}ship,port,flag,,\n")
+    assert [event["ship"] for event in events] == [f"S{n}" for n in range(120)]
+    assert [n for n, event in enumerate(events) if len(event) == 4] == list(noted)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Owner,Ann,\n,,\nShip,Port,Remark\nAurora,Kiel,\nBorea,Riga,\n",
+        "Owner,Ann,\nShip,Tons,Remark\nAurora,5,\nBorea,7,\n",
+        "Owner,Ann,\nSite,Kiel,\nUnit,North,\nShip,Port,Land\nAurora,Kiel,Germany\nBorea,Riga,Latvia\n",
+        "Owner,Ann,\nShip,Port,\nAurora,Kiel,5\nBorea,Riga,7\n",
+        "Exported,2026-05-01\n\nShip,Tons\nAurora,5\nBorea,7\n",
+    ],
+)
+def test_a_title_as_wide_as_the_rows_is_skipped(text):
+    assert [event["Ship"] for event in read(text)] == ["Aurora", "Borea"]
+
+
+def test_a_header_in_doubt_is_an_error_that_names_both_lines():
+    with pytest.raises(TocsinError, match="line 1 and line 3 could both be the header"):
+        read("Ship,Port,\nAurora,Kiel,\nBorea,Riga,Sold\nCora,Oslo,\n")
+
+
+def test_a_note_beside_a_subscription_is_reported_with_its_line():
+    result = in_process("index", "import", "--check", "-", stdin="id,filter,\na,x > 3,\n\nb,x > 7,new\n")
+    assert result.exit_code == 1
+    assert "line 4 " in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("name", "cells"),
+    [("icao", "4512E3 451207"), ("route", "7 8 7X"), ("python", "3.9 3.10"), ("version", "3.10 3.11")],
+)
+def test_codes_that_become_numbers_get_the_option_that_keeps_them(name, cells, capsys):
+    text = f"{name},n\n" + "".join(f"{cell},1\n" for cell in cells.split())
+    read(text)
+    assert capsys.readouterr().err.count(f"pass --text-column {name}") == 1
+    assert [event[name] for event in read(text, text_columns=[name])] == cells.split()
+    assert capsys.readouterr().err == ""
+
+
+def test_prices_and_exponents_are_not_taken_for_codes(capsys):
+    assert read("price,dose\n3.10,2E3\n3.95,15E3\n") == [{"price": 3.1, "dose": 2000}, {"price": 3.95, "dose": 15000}]
+    assert capsys.readouterr().err == ""
+
+
+@pytest.mark.parametrize(
+    "command", ["check a=1", "preview a=1", "explain far", "similar a=1 --events", "verify", "terms learn"]
+)
+def test_every_command_that_reads_events_passes_on_the_text_columns(command, tmp_path):
+    result = tocsin(flights_index(tmp_path), *command.split(), "-", "--text-column", "c", stdin="a,b\n1,2\n")
+    assert "there is no column 'c'" in result.stderr
 
 
 def feed(*dates):

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import math
 import re
+import shlex
 from collections.abc import Callable, Collection
 from decimal import Decimal
 from typing import Final, Literal
 
 from tocsin.schemas.codecs.scalars import exact_integer
+from tocsin.schemas.functions.versions import is_version_name
 from tocsin.schemas.values import Value
 
 DecimalSign = Literal[".", ","]
@@ -27,6 +29,9 @@ _NUMBERS: Final[dict[DecimalSign, re.Pattern[str]]] = {
 }
 _CODE = re.compile(r"0[0-9]+|\+[0-9]{7,}|[0-9]{20,}")
 """Digits that a number would not preserve: leading zeros, telephone numbers and long identifiers."""
+
+_CODE_WITH_E = re.compile(r"[0-9]{2,}[eE][0-9]+|[0-9][eE][0-9]{3}")
+_VERSION_WITH_ZERO = re.compile(r"([0-9]+)\.[1-9][0-9]?0")
 
 _BOOLEANS: Final = {"true": True, "false": False}
 _DATABASE_NULL: Final = r"\N"
@@ -63,6 +68,17 @@ def is_name(cell: str) -> bool:
     return not (_is_date(cell) or _is_number(cell) or cell.lower() in (*_BOOLEANS, "n/a", "#n/a", "nan"))
 
 
+def cell_kind(cell: str) -> str:
+    """Return how a cell is written. The cells of a column tend to agree in this, and its name tends to differ."""
+    if not cell:
+        return "empty"
+    if not is_name(cell):
+        return "date" if _is_date(cell) else "value"
+    if any(map(str.isdigit, cell)):
+        return "code"
+    return "upper" if cell.isupper() else "capitalised" if cell[0].isupper() else "lower"
+
+
 def is_null_marker(cell: str) -> bool:
     """Return whether a cell stands for a missing value in a column of numbers, booleans or dates."""
     return cell.lower() in _MISSING or (cell[:4] == "0000" and _ZERO_DATE.fullmatch(cell) is not None)
@@ -92,13 +108,21 @@ class Column:
         The decimal sign, if it is known.
     warn
         Receives a message about the first cell, and the first null marker, that may not be read as their author meant.
+    has_events
+        Whether the rows are events, for which commands have the option ``--text-column``.
     """
 
     def __init__(
-        self, name: str, cells: Collection[str] | None, decimal: DecimalSign | None, warn: Callable[[str], None]
+        self,
+        name: str,
+        cells: Collection[str] | None,
+        decimal: DecimalSign | None,
+        warn: Callable[[str], None],
+        has_events: bool = True,
     ) -> None:
         self.name = name
         self._decimal = decimal
+        self._has_events = has_events
         self._warn: Callable[[str], None] | None = None if cells is None else warn
         self._warn_of_marker = self._warn
         self._is_verbatim = cells is None
@@ -107,6 +131,7 @@ class Column:
 
     def _infer(self, cells: Collection[str]) -> None:
         self.is_numeric = _is_numeric(cells)
+        self._codes = _find_codes(self.name, set(cells)) if self.is_numeric and self._has_events else set()
         self._is_boolean = _mostly(cells, lambda cell: cell.lower() in _BOOLEANS)
         self._is_typed = self.is_numeric or self._is_boolean or _mostly(cells, _is_date)
         if not self.is_numeric and not _mostly(cells, lambda c: bool(_LOCAL_DATE.match(c) or _QUANTITY.fullmatch(c))):
@@ -124,6 +149,10 @@ class Column:
         if self._is_boolean and cell.lower() in _BOOLEANS:
             return _BOOLEANS[cell.lower()]
         if self.is_numeric and (number := self._number(cell)) is not None:
+            if cell in self._codes and self._warn is not None:
+                problem = f"line {line}: {cell!r:.40} in the column {self.name!r:.60} is read as the number {number}"
+                self._warn(self.add_code_advice(problem))
+                self._codes.clear()
             return number
         is_marker = cell in _MARKERS or (is_null_marker(cell) and cell.lower() not in _WORDS)
         if is_marker and self._warn_of_marker is not None:
@@ -133,6 +162,12 @@ class Column:
             self._warn(self._stays_text(cell, line, self._advice(cell)))
             self._warn = None
         return cell
+
+    def add_code_advice(self, message: str) -> str:
+        """Append how to keep the column as text, if its cells become numbers."""
+        if not (self.is_numeric and self._has_events):
+            return message
+        return f"{message}; if the column has codes or versions, pass --text-column {shlex.quote(self.name):.80}"
 
     def _stays_text(self, cell: str, line: int, advice: str) -> str:
         return f"line {line}: {cell!r:.40} in the column {self.name!r:.60} stays text; {advice}"
@@ -160,7 +195,15 @@ class Column:
             return "the other cells are true or false"
         if _LOCAL_DATE.match(cell):
             return "to compare dates, write them as in 2026-05-01"
-        return "to compare numbers, write them as in -1234.5, without a unit"
+        return self.add_code_advice("to compare numbers, write them as in -1234.5, without a unit")
+
+
+def _find_codes(name: str, cells: set[str]) -> set[str]:
+    """Return the likely codes that a number would change: 4512E3 in a column of one width, or 3.10 beside 3.9."""
+    codes = set(filter(_CODE_WITH_E.fullmatch, cells)) if len(set(map(len, cells - _MARKERS))) == 1 else set()
+    majors = {cell[:-2] for cell in cells if cell[-2:-1] == "."}
+    versions = filter(None, map(_VERSION_WITH_ZERO.fullmatch, cells))
+    return codes | {found[0] for found in versions if found[1] in majors or is_version_name(name)}
 
 
 def _is_date(cell: str) -> bool:

@@ -7,16 +7,23 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from itertools import islice, pairwise
 from typing import Final, NamedTuple
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.apps.cli.support.inputs.csv_columns import is_name
+from tocsin.stream.apps.cli.support.inputs.csv_columns import cell_kind, is_name
 
 SEPARATORS: Final = ",;\t|"
 LAYOUT_ROWS: Final = 100
 """The number of rows from which the layout is detected."""
 
+_MAX_TITLE_ROWS: Final = 10
+"""More rows than this are a title only above a row that is written unlike the data."""
+
+_CLEAR_DATA_SCORE: Final = -4
+"""Up to this score, a row is data. Above 0 it is the header, and in between the header is in doubt."""
+
+_NAME_COLUMNS: Final = "name every column in the header, and remove the rows above it"
 _DECLARATION = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
 
 
@@ -88,34 +95,22 @@ def find_separator(lines: Sequence[str]) -> str | None:
     return separator
 
 
-def find_header(rows: Sequence[Row]) -> Header:
-    """Return the first row that has a name for every column. The rows above it are a title.
+def find_header(rows: Sequence[Row], key: str | None = None) -> Header:
+    """Return the row that names the columns. The rows above it are a title.
+
+    ``key`` is a name in lower case that the header is known to have.
 
     Raises
     ------
     TocsinError
         No row or more than one could be the header, or a name occurs twice.
     """
+    rows, rest = rows[:LAYOUT_ROWS], rows[LAYOUT_ROWS:]
     filled = [row for row in rows if any(row.cells) and not _DECLARATION.fullmatch(row.cells[0])]
     width = _usual_width([row.cells for row in filled])[1]
     used = {i for row in filled if len(row.cells) == width for i, cell in enumerate(row.cells) if cell}
-    required = used - {0} or used  # the column of row labels often has no name
-    full = [row for row in filled if all(i < len(row.cells) and row.cells[i] for i in required)]
-    first = full[0] if full else filled[-1]
-    # A header can lack a name, and details of an export can fill the columns of a narrow table.
-    above = [row for row in filled if row.line < first.line and 2 * sum(map(bool, row.cells)) > len(used)]
-    later = [
-        row
-        for gap, row, data in zip(rows, rows[1:], rows[2:], strict=False)
-        if row in full[1:] and row.cells != first.cells and not any(gap.cells) and _has_names(row) > _has_names(data)
-    ]
-    if _has_names(first) and later:
-        raise TocsinError(
-            f"line {first.line} and line {later[0].line} could both be the header; keep only one table in the file"
-        )
-    header = next(filter(_has_names, [first, *later, *above[-1:]]), None)
-    if header is None:
-        raise TocsinError(f"line {first.line} has values instead of column names; add a header above the rows")
+    header = _HeaderSearch(rows, filled, used).find(key)
+    used |= {i for row in rest if len(row.cells) == width for i, cell in enumerate(row.cells) if cell}
     names = [cell or (f"column_{i + 1}" if i in used else "") for i, cell in enumerate(header.cells)]
     while not names[-1]:
         names.pop()
@@ -123,6 +118,108 @@ def find_header(rows: Sequence[Row]) -> Header:
         if name and count > 1:
             raise TocsinError(f"the header in line {header.line} has the column {name!r:.60} twice; rename one")
     return Header(header.line, names, filled.index(header))
+
+
+class _HeaderSearch:
+    """Tells the header from a title above it, and from a row of data that a note beside it makes fuller."""
+
+    def __init__(self, rows: Sequence[Row], filled: list[Row], used: set[int]) -> None:
+        self._filled = filled
+        self._required = used - {0} or used  # the column of row labels often has no name
+        self._after_gap = {row.line for gap, row in pairwise(rows) if not any(gap.cells)}
+        self._last_names = [row for row, data in pairwise(rows) if _has_names(row) and not _has_names(data)]
+
+    def find(self, key: str | None) -> Row:
+        """Start at the fullest row, and move up to the fullest one above it while it is data."""
+        header = self._fullest(self._filled)
+        while True:
+            if later := [row for row in self._later_headers(header) if row.line in self._after_gap]:
+                if _has_names(header):
+                    raise _two_headers_error(header, later[0], "keep only one table in the file")
+                return later[0]
+            above = self._filled[: self._filled.index(header)]
+            if not above or _has_key(header, key):
+                break
+            rival = max(above, key=self._size)
+            if self._size(rival) == self._size(header):  # _fullest has decided between these
+                break
+            score = _CLEAR_DATA_SCORE if _has_key(rival, key) else self._score(header, rival)
+            if score > 0:
+                break
+            if score > _CLEAR_DATA_SCORE:
+                raise _two_headers_error(rival, header, _NAME_COLUMNS)
+            header = self._fullest(above)
+        if not _has_names(header):
+            raise TocsinError(f"line {header.line} has values instead of column names; add a header above the rows")
+        return header
+
+    def _size(self, row: Row) -> int:
+        return len(_filled_columns(row) & self._required)
+
+    def _later_headers(self, first: Row) -> list[Row]:
+        """Return the rows of names above values that follow a row, and are at least as full."""
+        later = (row for row in self._last_names if row.line > first.line and row.cells != first.cells)
+        return [row for row in later if self._size(row) >= self._size(first)]
+
+    def _fullest(self, rows: Sequence[Row]) -> Row:
+        """Return the first of the fullest rows, unless it is a title as long as a header that lacks a name."""
+        first = max(rows, key=self._size)
+        later = [row for row in self._later_headers(first) if row in rows]
+        if not later or self._size(first) == len(self._required) or (score := self._score(later[0], first)) < 0:
+            return first
+        if score <= 1:  # a word in a column of numbers scores that too
+            raise _two_headers_error(first, later[0], _NAME_COLUMNS)
+        return later[0]
+
+    def _score(self, row: Row, rival: Row) -> int:
+        """Weigh the signs that a row is the header below a title, against those that it is data below ``rival``."""
+        others = [one for one in self._filled if one.line > rival.line and one.cells not in (row.cells, rival.cells)]
+        between = [one for one in others if one.line < row.line]
+        data = others[len(between) :] or between
+        named = _filled_columns(rival)
+        fitting = sum(len(one.cells) == len(rival.cells) and _filled_columns(one) <= {0, *named} for one in data)
+        spans_table = 2 * fitting >= len(data) if data else len(named) > 1
+        spans_table |= len(between) > _MAX_TITLE_ROWS and not _count_headings(row, data)
+        if not spans_table and 2 * len(named) <= len(_filled_columns(row)):
+            return 1
+        if not _has_names(row):  # below a single cell, a label with a value continues the title
+            return 1 if len(named) == 1 and is_name(row.cells[0]) else _CLEAR_DATA_SCORE
+        headings = _count_headings(row, data)
+        score = headings - _count_headings(rival, data)
+        score += 2 * sum((row.line in self._after_gap, not spans_table, not _has_names(rival)))
+        if headings:
+            score += 1
+        elif any(_cell(row, i) == _cell(one, i) != "" for one in others for i in named):
+            score -= 3  # values repeat in a column, but its name does not
+        if spans_table or len(named) > 2:  # the details of an export are pairs of a label and a value
+            shapes = {_shape(one, named) for one in (data if headings else [row, *data])}
+            score -= sum(_shape(one, named) in shapes for one in between)
+        return score
+
+
+def _count_headings(row: Row, data: Sequence[Row]) -> int:
+    """Count a row's names that are written unlike every cell of their column, if most rows fill that column."""
+    count = 0
+    for i in _filled_columns(row):
+        kinds = [cell_kind(cell) for one in data if (cell := _cell(one, i))]
+        count += 2 * len(kinds) > len(data) and is_name(row.cells[i]) and cell_kind(row.cells[i]) not in kinds
+    return count
+
+
+def _shape(row: Row, columns: Iterable[int]) -> tuple[str, ...]:
+    return tuple(cell_kind(_cell(row, i)) for i in columns)
+
+
+def _cell(row: Row, column: int) -> str:
+    return row.cells[column] if column < len(row.cells) else ""
+
+
+def _filled_columns(row: Row) -> set[int]:
+    return {i for i, cell in enumerate(row.cells) if cell}
+
+
+def _two_headers_error(first: Row, second: Row, remedy: str) -> TocsinError:
+    return TocsinError(f"line {first.line} and line {second.line} could both be the header; {remedy}")
 
 
 def _fit(lines: Sequence[str], separator: str) -> tuple[int, int]:
@@ -142,6 +239,10 @@ def _usual_width(rows: Sequence[Sequence[str]]) -> tuple[int, int]:
     if len(rows) <= 2 * (len(rows) - counts[1]) + 2 and len(rows) - counts[1] >= 2:
         del counts[1]  # a title can have more lines than a short table
     return max(((count, width) for width, count in counts.items()), default=(0, 0))
+
+
+def _has_key(row: Row, key: str | None) -> bool:
+    return _has_names(row) and any(cell.lower() == key for cell in row.cells)
 
 
 def _has_names(row: Row) -> bool:

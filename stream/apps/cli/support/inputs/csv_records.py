@@ -18,7 +18,7 @@ from tocsin.stream.apps.cli.support.inputs.csv_columns import (
     is_name,
     is_null_marker,
 )
-from tocsin.stream.apps.cli.support.inputs.csv_layout import LAYOUT_ROWS, Header, Row, find_header, read_rows
+from tocsin.stream.apps.cli.support.inputs.csv_layout import Header, Row, find_header, read_rows
 from tocsin.stream.apps.cli.support.inputs.source import CHUNK_BYTES, Fragment, Line, Record, oversized
 from tocsin.stream.apps.cli.support.options import print_message, print_warning
 from tocsin.stream.base.common.wording import format_count
@@ -43,6 +43,7 @@ def csv_records(
     limit: int,
     text_columns: Collection[str],
     is_typed: Callable[[str], bool] | None = None,
+    key: str | None = None,
 ) -> Iterator[Record]:
     """Yield a record for each non-empty row below the header.
 
@@ -58,6 +59,8 @@ def csv_records(
         The columns that stay text, whatever they contain.
     is_typed
         If the rows are not events, tells the only columns whose types are inferred.
+    key
+        A column that the header is known to have, in lower case.
     """
     csv.field_size_limit(max(limit, csv.field_size_limit()))
     rows = read_rows(decode_lines(_whole(chain(sample, rest or ()), limit)), separator, limit + CHUNK_BYTES)
@@ -68,16 +71,17 @@ def csv_records(
             break
     if not any(any(row.cells) for row in known):
         return
-    header = find_header(known[:LAYOUT_ROWS])
+    header = find_header(known, key)
+    headings = next(row.cells[: len(header.names)] for row in known if row.line == header.line)
     _check_header(header, text_columns)
     known = [row for row in known if row.line > header.line and any(row.cells)]
     if is_typed is not None:
         text_columns = [name for name in header.names if not is_typed(name)]
     has_total = is_typed is None and rest is None and len(known) > 1 and _is_total(known[-1], known[:-1])
     total = known.pop() if has_total else None
-    columns = _columns(header, known, separator, text_columns)
+    columns = _columns(header, known, separator, text_columns, is_typed is None)
     for row in chain(known, rows):
-        if any(row.cells) and row.cells[: len(columns)] != header.names:  # concatenated files repeat the header
+        if any(row.cells) and row.cells[: len(columns)] != headings:  # concatenated files repeat the header
             yield _record(row, columns)
     if total is not None:
         yield Record(f"line {total.line}", b"", "the last row looks like a total, not an event; remove it")
@@ -107,14 +111,16 @@ def _is_total(last: Row, others: Sequence[Row]) -> bool:
     return bool(_TOTAL.fullmatch(label)) and all(row.cells[place : place + 1] != [label] for row in others)
 
 
-def _columns(header: Header, rows: Sequence[Row], separator: str, text_columns: Collection[str]) -> list[Column]:
+def _columns(
+    header: Header, rows: Sequence[Row], separator: str, text_columns: Collection[str], has_events: bool
+) -> list[Column]:
     table = [row.cells for row in rows if _fits(row, len(header.names))]
     samples = [[cells[i] for cells in table if cells[i] not in ("", name)] for i, name in enumerate(header.names)]
     signs = [decimal_sign(cells, separator) for cells in samples]
     usual = set(signs) - {None}
     fallback = usual.pop() if len(usual) == 1 else None
     return [
-        Column(name, None if name in text_columns else cells, sign or fallback, print_warning)
+        Column(name, None if name in text_columns else cells, sign or fallback, print_warning, has_events)
         for name, cells, sign in zip(header.names, samples, signs, strict=True)
     ]
 
@@ -133,7 +139,8 @@ def _record(row: Row, columns: Sequence[Column]) -> Record:
     filled = [(column, cell) for column, cell in zip(columns, row.cells, strict=False) if cell]
     is_text = all(column.is_numeric and is_name(cell) for column, cell in filled)
     if is_text and not all(is_null_marker(cell) for _, cell in filled):
-        return Record(place, b"", "the row has only text in columns of numbers, such as units; remove it")
+        advice = filled[0][0].add_code_advice("remove it")
+        return Record(place, b"", f"the row has only text in columns of numbers, such as units; {advice}")
     try:
         values = [(column.name, column.convert(cell, row.line)) for column, cell in filled]
     except AmbiguousCell as error:

@@ -25,7 +25,8 @@ def csv_subscriptions(
 ) -> Iterator[Record]:
     """Yield a record for each row; see `csv_records`. Ids and labels stay text, so that 007 keeps its zeros."""
     warned: set[str] = set()
-    for record in csv_records(sample, rest, separator, limit, (), lambda name: _field_name(name) in NUMBER_FIELDS):
+    rows = csv_records(sample, rest, separator, limit, (), lambda name: _field_name(name) in NUMBER_FIELDS, key="id")
+    for record in rows:
         yield record if record.problem else _to_subscription(record, warned)
 
 

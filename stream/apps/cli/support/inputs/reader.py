@@ -204,10 +204,13 @@ def read_event(
     records: str | None = None,
     format_: str = "json",
     readers: Readers = None,
+    text_columns: list[str] | None = None,
 ) -> Event:
     """Return the only event of a file, or of stdin for ``-``. ``time`` becomes its time, in microseconds."""
     with open_lines(name) as file:
-        reader = RecordReader(file, limits, records=records, expects_many=False, readers=readers)
+        reader = RecordReader(
+            file, limits, text_columns=text_columns or (), records=records, expects_many=False, readers=readers
+        )
         found = iter(reader)
         first = next(found, None)
         if first is None:
