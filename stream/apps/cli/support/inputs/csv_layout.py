@@ -164,7 +164,8 @@ class _HeaderSearch:
     def _fullest(self, rows: Sequence[Row]) -> Row:
         """Return the first of the fullest rows, unless it is a title as long as a header that lacks a name."""
         first = max(rows, key=self._size)
-        later = [row for row in self._later_headers(first) if row in rows]
+        above_values = [row for row, data in pairwise(self._filled) if row in rows and not _has_names(data)]
+        later = [row for row in self._later_headers(first) if row in above_values]
         if not later or self._size(first) == len(self._required) or (score := self._score(later[0], first)) < 0:
             return first
         if score <= 1:  # a word in a column of numbers scores that too
