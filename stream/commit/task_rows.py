@@ -64,17 +64,17 @@ def is_error(batch: pa.RecordBatch) -> npt.NDArray[np.bool_]:
 
 
 def peek_slot(topics: SourceTopics, batches: Batches) -> tuple[int | None, Batches]:
-    """Return the slot of a task's partition, or None if it has no input, and the whole input.
-
-    The input is either Kafka records or the shards' shuffled rows.
-    """
+    """Return the slot of a task's partition, or None if it has no input, and the whole input."""
     first, batches = _peek(batches)
-    if first is None:
-        return None, batches
-    if "place" in first.schema.names:
-        return first.column("place")[0].as_py(), batches
-    topic = first.column("topic")[0].as_py() if len(topics.names) > 1 else topics.names[0]
-    return topics.slot(topic, first.column("partition")[0].as_py()), batches
+    return None if first is None else slot_of(topics, first), batches
+
+
+def slot_of(topics: SourceTopics, batch: pa.RecordBatch) -> int:
+    """Return the slot of the first row, which is either a Kafka record or has been shuffled."""
+    if "place" in batch.schema.names:
+        return int(batch.column("place")[0].as_py())
+    topic = batch.column("topic")[0].as_py() if len(topics.names) > 1 else topics.names[0]
+    return topics.slot(topic, batch.column("partition")[0].as_py())
 
 
 def limit_output(limit: int, function: WorkerFunction, batches: Batches) -> Batches:

@@ -178,6 +178,11 @@ class Instruments:
             ["phase"],
             registry=registry,
         )
+        self.busy = Counter(
+            "tocsin_core_busy_seconds",
+            "Time that the average core spent on events. Its rate is the busy share of the job's cores.",
+            registry=registry,
+        )
 
     def _add_index(self, registry: CollectorRegistry) -> None:
         def gauge(name: str, meaning: str) -> Gauge:

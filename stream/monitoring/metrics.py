@@ -78,11 +78,13 @@ class Metrics:
         wait_ns: int,
         spark_ns: int,
         commit_ns: int,
+        busy_seconds: float = 0.0,
     ) -> None:
         """Record a micro-batch of events that ends at ``end``; ``published`` comes from `rows.timestamp_counts`."""
         TRACE.batch(end, counts, wait_ns, spark_ns, commit_ns)
         self._instruments.batch(EVENTS, {"wait": wait_ns, "match": spark_ns, "commit": commit_ns})
         self._instruments.records(EVENTS, counts)
+        self._instruments.busy.inc(busy_seconds)
         self._instruments.transaction(EVENTS, committed)
         self._instruments.latencies(published, time.time() * 1000)
         with self._lock:

@@ -11,11 +11,12 @@ import msgspec
 
 from tocsin._compat.old_calls import keep_old_calls
 from tocsin.stream.alerts.feed import AlertFeed
-from tocsin.stream.base.common.offsets import distance
+from tocsin.stream.base.common.offsets import Offsets, SourceTopics, distance, range_sizes
 from tocsin.stream.base.config.job_log import log_step
 from tocsin.stream.commit import failpoints
-from tocsin.stream.commit.checkpoint import batch_end_offsets
+from tocsin.stream.commit.checkpoint import batch_end_offsets, batch_start_offsets
 from tocsin.stream.commit.output import CommitResult
+from tocsin.stream.commit.task_report import reports_of
 from tocsin.stream.kafka.formats import rows, spool
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.monitoring.counts.recorder import MatchRecorder
@@ -26,8 +27,12 @@ from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.commit_advice import CommitAdvice
 from tocsin.stream.queries.index_versions import IndexVersions
 from tocsin.stream.queries.match_passes import MatchPasses
+from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
+from tocsin.stream.queries.parallelism.load import BatchLoad, estimate_shard_reports
+from tocsin.stream.queries.parallelism.splitter import RangeSplitter
 from tocsin.stream.queries.pass_planner import PassPlanner, count_tasks
-from tocsin.stream.queries.task_commits import Rows, TaskCommits
+from tocsin.stream.queries.task_commits import Rows, TaskCommits, writing_seconds
+from tocsin.stream.spark.splitting import count_cores
 from tocsin.stream.workers import matcher
 
 if TYPE_CHECKING:
@@ -57,6 +62,7 @@ class EventBatches(QueryBatches):
     retention: RetentionLog
     cleaner: spool.Cleaner = field(default_factory=spool.Cleaner)
     planner: PassPlanner = field(default_factory=PassPlanner)
+    splitter: RangeSplitter = field(default_factory=RangeSplitter)
 
     def __call__(self, frame: DataFrame, batch: int) -> None:
         """Match and commit one micro-batch; safe to run again. The numbers are the steps of ``docs/protocol.md``."""
@@ -68,6 +74,7 @@ class EventBatches(QueryBatches):
             return
         events = distance(start, end)
         is_full = 2 * events >= self.size.limit  # Spark rounds each partition's share of the limit, hence the half
+        pieces = self._count_pieces(frame, batch, end)
 
         self.alerts.await_stage()
         # 3. Wait for the index, pin its latest version, and write its changed policies to the alert log.
@@ -81,15 +88,25 @@ class EventBatches(QueryBatches):
             task = msgspec.structs.replace(
                 self.task, version=version, committed=self.output.committed, manifest=manifest
             )
-            passes = MatchPasses(self, frame, batch, end, task, self.cleaner, self.planner)
+            passes = MatchPasses(
+                self, frame, batch, end, task, self.cleaner, self.planner, self.splitter, pieces=pieces
+            )
             results, committed = self._match_and_commit(passes)
 
         seconds, counts = (perf_counter_ns() - waited) / 1e9, rows.total_counts(results)
         matched = waited + round(1e9 * (seconds - committed.seconds))
-        self.size.observe(events, seconds, count_tasks(start, end, task.shards))
+        self.size.observe(events, seconds, pieces or count_tasks(start, end, task.shards))
         self.planner.observe(counts, start, end)
-        if self.tasks is None:
-            self._advice.observe(is_full and not self.output.budget.recent_cause, committed.seconds, seconds)
+        sizes = range_sizes(start, end)
+        load = BatchLoad(
+            sizes=sizes,
+            tasks=reports_of(results) if task.shards == 1 else estimate_shard_reports(counts, sizes, task.shards),
+            writing={} if self.tasks is None else writing_seconds(results),
+            seconds=seconds,
+            cores=count_cores(frame.sparkSession),
+            is_backlog=is_full and not self.output.budget.recent_cause,
+        )
+        self._adapt_to(load, committed)
         self.counts.record(rows.values_of(results, Kind.MATCH_COUNTS))
         self.findings.write(rows.all_findings(results))
         self.retention.write(committed.past_retention)
@@ -101,6 +118,7 @@ class EventBatches(QueryBatches):
             wait_ns=waited - started,
             spark_ns=matched - waited,
             commit_ns=perf_counter_ns() - matched,
+            busy_seconds=load.busy_seconds,
         )
 
     def end_idle_round(self) -> None:
@@ -113,11 +131,26 @@ class EventBatches(QueryBatches):
                     self.alerts.record_changes(version)
                     self.alerts.end_round()
 
+    def _count_pieces(self, frame: DataFrame, batch: int, end: Offsets) -> int:
+        if self.splitter.piece_size is None:
+            return 0
+        start = batch_start_offsets(self.checkpoint, batch, self.task.topic)  # Spark also reads what is committed
+        if pieces := self.splitter.count_pieces(frame, range_sizes(start, end)):
+            log_step("events: micro-batch %d is split into %d pieces", batch, pieces)
+        return pieces
+
+    def _adapt_to(self, load: BatchLoad, committed: CommitResult) -> None:
+        """Split the next micro-batch if that helps, and otherwise say what would."""
+        self.splitter.observe(load, self.size.limit, 0 if self.tasks is None else self.tasks.event_bytes)
+        self._idle_advice.observe(load)
+        if self.tasks is None:
+            self._advice.observe(load.is_backlog, committed.seconds, load.seconds)
+
     def _match_and_commit(self, passes: MatchPasses) -> tuple[Rows, CommitResult]:
         """Return rows that include the micro-batch's summary, and the result of its commit."""
         tasks, end = self.tasks, passes.end
         marker = partial(self.alerts.marker_rows, end)
-        limit = None if tasks is None else tasks.driver_limit(end)
+        limit = None if tasks is None else tasks.driver_limit(end, passes.pieces)
         if tasks is None or limit is not None:
             results = passes.last(limit)
             if tasks is None or tasks.is_within_limit(results, end):
@@ -131,3 +164,7 @@ class EventBatches(QueryBatches):
     @cached_property
     def _advice(self) -> CommitAdvice:
         return CommitAdvice(self.say)
+
+    @cached_property
+    def _idle_advice(self) -> IdleAdvice:
+        return IdleAdvice(SourceTopics.of(self.task.topic), self.say)

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
 
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets
+from tocsin.stream.commit.piece_rows import require_order
+from tocsin.stream.commit.task_report import reports_of
 from tocsin.stream.commit.task_rows import Finish
 from tocsin.stream.kafka.formats import spool
 from tocsin.stream.queries.batches import QueryBatches
+from tocsin.stream.queries.errors import root_cause
+from tocsin.stream.queries.parallelism.splitter import RangeSplitter
 from tocsin.stream.queries.pass_planner import PassPlanner
 from tocsin.stream.queries.worker_pass import Rows, run_passes
 from tocsin.stream.workers.matcher import MatchTask
@@ -21,7 +26,7 @@ from tocsin.stream.workers.matcher import MatchTask
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
 
-Planner = Callable[["DataFrame", MatchTask, Offsets, Finish | None], "DataFrame"]
+Planner = Callable[["DataFrame", MatchTask, Offsets, Finish | None, int], "DataFrame"]
 
 
 @dataclass(frozen=True, eq=False)
@@ -40,6 +45,8 @@ class MatchPasses:
         Empties the query's spool.
     planner
         Builds the query's plans.
+    splitter, pieces
+        What has split the frame, and its number of tasks. That is 0 only if no partition has more than one.
     """
 
     query: QueryBatches
@@ -49,6 +56,8 @@ class MatchPasses:
     task: MatchTask
     cleaner: spool.Cleaner = field(default_factory=spool.Cleaner)
     planner: PassPlanner = field(default_factory=PassPlanner)
+    splitter: RangeSplitter = field(default_factory=RangeSplitter)
+    pieces: int = field(kw_only=True)
 
     def each(self, finish: Finish) -> Iterator[Rows]:
         """Run passes whose tasks commit until none postpones the micro-batch, and yield the rows of each."""
@@ -60,10 +69,24 @@ class MatchPasses:
 
     def _run(self, planner: Planner, finish: Finish | None) -> Iterator[Rows]:
         plan = partial(self._plan, planner, finish)
-        for results in run_passes(self.frame, self._reread, plan, self.query.progress, self.query.say):
-            if finish is None:
-                self.cleaner.end_pass(results)
-            yield results
+        try:
+            for results in run_passes(self.frame, self._reread, plan, self.query.progress, self.query.say):
+                if self.pieces:
+                    require_order(reports_of(results))
+                if finish is None:
+                    self.cleaner.end_pass(results)
+                yield results
+        except Exception as error:  # Py4J's and PySpark's errors have no common base class
+            if not self.pieces or isinstance(error, TocsinError):
+                raise
+            # Pieces need more readers, and perhaps a disk and a route between the executors. The job can do without.
+            self.query.progress.sleep(0)  # raises if a stop has ended the pass
+            self.query.say(
+                f"warning: a split micro-batch has failed ({root_cause(error)}); repeating it with a task for each "
+                "partition, and splitting none for an hour; if this recurs, set job.split_partitions = false"
+            )
+            self.splitter.pause()
+            yield from replace(self, frame=self._reread(), pieces=0)._run(planner, finish)
 
     def _reread(self) -> DataFrame:
         return self.query.reread.frame(self.frame.sparkSession, self.batch, self.end)
@@ -73,4 +96,4 @@ class MatchPasses:
         task = msgspec.structs.replace(self.task, boundary_events=self.query.output.budget.boundary_events)
         if finish is None:  # otherwise nothing is spooled
             self.cleaner.begin_pass(task.spool.folder)
-        return planner(frame, task, self.end, finish)
+        return planner(frame, task, self.end, finish, self.pieces)

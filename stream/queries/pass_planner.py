@@ -7,15 +7,17 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from tocsin.stream.base.common.offsets import Offsets, SourceTopics, distance
+from tocsin.stream.base.common.offsets import Offsets, SourceTopics, distance, range_sizes
+from tocsin.stream.commit import piece_rows
+from tocsin.stream.commit.task_report import MeteredInput
 from tocsin.stream.commit.task_rows import Batches, Finish, WorkerFunction
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.packed_rows import packed
 from tocsin.stream.queries.pass_cost import SMALL_EVENTS, PassCost
-from tocsin.stream.queries.shard_pass import match_shards
+from tocsin.stream.queries.shard_pass import match_shards, position_in
 from tocsin.stream.queries.worker_pass import map_partitions
-from tocsin.stream.spark.job_workers import reusable_map
-from tocsin.stream.spark.shims import ReusableMap, set_code_generation
+from tocsin.stream.spark.job_workers import map_in_workers, reusable_map
+from tocsin.stream.spark.shims import ReusableMap, repartition_by_id, set_code_generation
 from tocsin.stream.workers.matcher import MatchTask, match_batches
 from tocsin.stream.workers.topic_dispatch import match_by_topic
 
@@ -41,18 +43,26 @@ _arguments_decoder = msgspec.json.Decoder(PassArguments)
 
 
 class PassPlanner:
-    """The planner of one query. In both kinds of plan, ``finish`` wraps the last function of each task."""
+    """The planner of one query. In both kinds of plan, ``finish`` wraps the last function of each task.
+
+    ``pieces`` is the frame's number of tasks if a partition may have several, and otherwise 0.
+    """
 
     def __init__(self) -> None:
         self._cost = PassCost()
         self._maps: dict[Finish | None, ReusableMap] = {}
 
-    def plan_for_driver(self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None) -> DataFrame:
+    def plan_for_driver(
+        self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None, pieces: int
+    ) -> DataFrame:
         """Return a plan whose output the driver commits. Use few distinct values of ``finish``: each is registered."""
         if task.shards > 1:
-            return self.plan_for_tasks(frame, task, end, finish)
+            return self.plan_for_tasks(frame, task, end, finish, pieces)
         events, partitions = distance(task.committed, end), _count_partitions(task.committed, end)
         _choose_code_generation(frame, events)
+        if pieces:  # never coalesced, which could reorder them
+            task = msgspec.structs.replace(task, spool=task.spool.for_pieces(len(end), pieces))
+            return map_partitions(frame, _task_function(task, finish))
         # With several topics, a task takes the topic from the first record of each Arrow batch.
         if partitions > 1 and not _has_several_topics(task):
             cores = frame.sparkSession.sparkContext.defaultParallelism
@@ -61,14 +71,25 @@ class PassPlanner:
             self._maps[finish] = reusable_map(partial(_match_pass, task, finish), rows.SPARK_SCHEMA)
         return self._maps[finish].apply(frame, msgspec.json.encode(PassArguments.of(task)).decode())
 
-    def plan_for_tasks(self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None) -> DataFrame:
+    def plan_for_tasks(
+        self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None, pieces: int
+    ) -> DataFrame:
         """Return a plan whose last stage has a task for each partition, so that it can commit."""
         if task.shards > 1:
             return match_shards(
                 frame, task, len(end), sorted(end) if _has_several_topics(task) else None, finish, packed
             )
         _choose_code_generation(frame, distance(task.committed, end))
-        return map_partitions(frame, _task_function(task, finish))
+        if not pieces:
+            return map_partitions(frame, _task_function(task, finish))
+        assert finish is not None
+        match = partial(piece_rows.match_piece, SourceTopics.of(task.topic), _match_function(task))
+        slots = sorted(range_sizes(task.committed, end) or end)  # an idle partition would cost a task
+        matched = map_in_workers(frame, match, piece_rows.SPARK_SCHEMA)
+        position = position_in(slots)
+        gathered = repartition_by_id(matched.where(position >= 0), len(slots), position)
+        ordered = gathered.sortWithinPartitions(*piece_rows.ORDER)
+        return map_partitions(ordered, packed(partial(finish, piece_rows.join_pieces)))
 
     def observe(self, counts: rows.Counts, start: Offsets, end: Offsets) -> None:
         """Learn from the tasks of a micro-batch."""
@@ -91,8 +112,15 @@ def _match_pass(first: MatchTask, finish: Finish | None, arguments: str, batches
 
 
 def _task_function(task: MatchTask, finish: Finish | None) -> WorkerFunction:
-    function = partial(match_by_topic if _has_several_topics(task) else match_batches, task)
-    return packed(function if finish is None else partial(finish, function))
+    return packed(partial(_run_metered, task, finish))
+
+
+def _run_metered(task: MatchTask, finish: Finish | None, batches: Batches) -> Batches:
+    return MeteredInput(SourceTopics.of(task.topic), batches).run(_match_function(task), finish)
+
+
+def _match_function(task: MatchTask) -> WorkerFunction:
+    return partial(match_by_topic if _has_several_topics(task) else match_batches, task)
 
 
 def _has_several_topics(task: MatchTask) -> bool:
@@ -100,4 +128,4 @@ def _has_several_topics(task: MatchTask) -> bool:
 
 
 def _count_partitions(start: Offsets, end: Offsets) -> int:
-    return sum(offset > start.get(slot, 0) for slot, offset in end.items())
+    return len(range_sizes(start, end))

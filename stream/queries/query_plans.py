@@ -30,6 +30,7 @@ from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.batches import BatchFunction
 from tocsin.stream.queries.event_query import EventBatches
 from tocsin.stream.queries.index_versions import FullWait, IndexVersions, LocalPins, Pins, StorePins, Wait
+from tocsin.stream.queries.parallelism.splitter import RangeSplitter
 from tocsin.stream.queries.recent_records import RecentRecords
 from tocsin.stream.queries.reread import Rereader
 from tocsin.stream.queries.subscription_query import SubscriptionBatches
@@ -74,6 +75,8 @@ class QueryPlan:
         Lowers the session's limit on the records that Spark passes to a worker at once, for this query.
     available_now
         Whether the query ends after the records that exist when it starts.
+    splitter
+        Splits large offset ranges while the query runs; None keeps a task for each partition.
     """
 
     topic: str
@@ -86,6 +89,7 @@ class QueryPlan:
     size: BatchSize | None = None
     arrow_records: int | None = None
     available_now: bool = False
+    splitter: RangeSplitter | None = None
 
 
 @keep_old_calls(may_end_before="counts")
@@ -221,12 +225,14 @@ class QueryPlans:
             alerts=self.alerts,
             findings=FindingLog(self.settings, self.say),
             retention=RetentionLog(self.say),
+            splitter=RangeSplitter(needs_shuffle=tasks is not None),
         )
         prepared.events_output.topics.destinations.sleep = prepared.progress.sleep  # which a stop interrupts
         self.alerts.on_tick = batches.end_idle_round
         plan = self._plan(topic, prepared.events_start, size.limit, checkpoint, batches, EVENTS_PAUSE_MS)
         # Larger Arrow batches cost the JVM more for each event. With shards, they also carry the matches.
-        return replace(plan, size=size, arrow_records=EVENTS_PER_BLOCK if job.shards == 1 else None)
+        arrow_records = EVENTS_PER_BLOCK if job.shards == 1 else None
+        return replace(plan, size=size, arrow_records=arrow_records, splitter=batches.splitter if job.splits else None)
 
     def spool_folder(self, name: str) -> str:
         """Return a query's spool folder. Each query has its own, because it empties it before every pass.

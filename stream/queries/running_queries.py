@@ -175,6 +175,8 @@ class RunningQueries:
             self._finite = query
         if plan.size is not None:
             plan.size.attach(query)
+        if plan.splitter is not None:
+            plan.splitter.attach(query, self._spark)
 
     def has_finished(self) -> bool:
         """Return whether a query with ``available_now`` has handled all its records."""

@@ -58,13 +58,13 @@ def match_shards(
         first = [partial(keep_in_partition, SourceTopics.of(task.topic), function) for function in first]
         second = partial(finish, partial(merge_unless_failed, second))
     matched = [map_in_workers(frame, function, SPARK_SCHEMA) for function in first]
-    target = "place" if slots is None else _position_in(slots)
+    target = "place" if slots is None else position_in(slots)
     gathered = repartition_by_id(reduce(lambda left, right: left.union(right), matched), partitions, target)
     ordered = gathered.sortWithinPartitions(*(gathered[name] if up else gathered[name].desc() for name, up in ORDER))
     return map_in_workers(ordered, wrap(second), rows.SPARK_SCHEMA)
 
 
-def _position_in(slots: Sequence[int]) -> Column:
+def position_in(slots: Sequence[int]) -> Column:
     """Number the slots consecutively. They have gaps if the topics differ in size, and each gap would cost a task."""
     from pyspark.sql.functions import expr
 

@@ -27,6 +27,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.destinations import Demand
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.rows import Kind
+from tocsin.stream.kafka.formats.spool import inline_share
 from tocsin.stream.queries.match_passes import MatchPasses
 
 SMALL_BYTES = 4_000_000
@@ -74,6 +75,11 @@ class TaskCommits:
         This run's claim.
     inline_bytes
         The most output that a task may return to the driver.
+
+    Attributes
+    ----------
+    event_bytes
+        The output that is expected of an event.
     """
 
     run = RetiredMethod("run_task_commits")
@@ -85,12 +91,14 @@ class TaskCommits:
         self._group = clients.group_reader(settings, output.name)
         self._inline_bytes = min(inline_bytes, 2 * SMALL_BYTES) if settings.job.commit == "auto" else 0
         self._limit = partial(limit_output, self._inline_bytes)
-        self._event_bytes = INITIAL_EVENT_BYTES
+        self.event_bytes = INITIAL_EVENT_BYTES
 
-    def driver_limit(self, end: Offsets) -> Finish | None:
+    def driver_limit(self, end: Offsets, pieces: int = 0) -> Finish | None:
         """Return the limit on each task's output if the driver should try to commit this micro-batch, or None."""
-        expected = self._events(end) * self._event_bytes
-        return self._limit if expected < self._inline_bytes / 2 else None
+        share = min(self._inline_bytes, inline_share(self._settings.job.spool_bytes, pieces))
+        if self._events(end) * self.event_bytes >= share / 2:
+            return None
+        return partial(limit_output, share) if pieces else self._limit
 
     def is_within_limit(self, results: Rows, end: Offsets) -> bool:
         """Return whether a pass with the `driver_limit` has returned all its output, and learn from its size."""
@@ -125,8 +133,8 @@ class TaskCommits:
     def _learn(self, summaries: Rows, size: int) -> None:
         """Update the expected output of an event. Too low an estimate costs a second pass, so it falls gradually."""
         if events := rows.total_counts(summaries).records:  # offsets can also be markers and aborted records
-            average = (MEMORY_EVENTS * self._event_bytes + size) / (MEMORY_EVENTS + events)
-            self._event_bytes = max(size / events, average)
+            average = (MEMORY_EVENTS * self.event_bytes + size) / (MEMORY_EVENTS + events)
+            self.event_bytes = max(size / events, average)
 
     def _committing(self, progress: _Progress, end: Offsets) -> Finish:
         # Each pass serializes the plan again, with the offsets, head starts and budget that `_settle` has changed.
@@ -209,6 +217,12 @@ class TaskCommits:
                 )
             raise transaction_error(self._settings, name, error, seconds)
         self._output.topics.adapt_to(error)
+
+
+def writing_seconds(results: Rows) -> dict[int, float]:
+    """Return the time that each partition's last task has spent on its commits, by slot."""
+    outcomes = map(_outcome_decoder.decode, rows.values_of(results, Kind.OUTCOME))
+    return {outcome.slot: outcome.seconds for outcome in outcomes}
 
 
 keep_names(__name__, "Match")

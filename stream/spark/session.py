@@ -32,6 +32,7 @@ from tocsin.stream.spark.environment import PYTHON_SETTING, is_local, is_submitt
 from tocsin.stream.spark.gateway import launch
 from tocsin.stream.spark.running_session import JobSession, configure_session, open_session
 from tocsin.stream.spark.scratch import create_scratch, socket_folder
+from tocsin.stream.spark.splitting import FETCH_CACHE
 from tocsin.stream.spark.submitted import MASTER, NAME, submitted_settings
 
 if TYPE_CHECKING:
@@ -266,11 +267,12 @@ def spark_settings(
         "spark.sql.execution.arrow.maxBytesPerBatch": str(job.max_bytes_at_once),
         # A shuffle is never larger than a micro-batch; the default is 200 tasks.
         "spark.sql.shuffle.partitions": str(settings.topics.partitions),
-        # Plans have one stage, or two with shards, so adaptive replanning gains nothing.
+        # Plans have one or two stages, so adaptive replanning gains nothing.
         "spark.sql.adaptive.enabled": "false",
-        # With shards, each micro-batch leaves shuffle files as large as its matches.
-        **shims.shuffle_cleanup(job.shards > 1),
-        # A shard's rows include its timings, so a task that reruns after the loss of an executor has another checksum.
+        **(FETCH_CACHE if job.splits else {}),
+        # With two stages, each micro-batch leaves shuffle files as large as its matches.
+        **shims.shuffle_cleanup(job.shards > 1 or (job.splits and job.commit != "driver")),
+        # A task's rows include its timings, so a task that reruns after the loss of an executor has another checksum.
         # Spark would fail the query for that, although a merging task reads each task's rows from one attempt only.
         "spark.sql.shuffle.orderIndependentChecksum.enabled": "false",
         "spark.sql.shuffle.orderIndependentChecksum.enableFullRetryOnMismatch": "false",

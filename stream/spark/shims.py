@@ -1,6 +1,6 @@
 """What differs between Spark's versions for the job, and the uses of Spark's private API.
 
-The others are in `scheduler`, and in `tocsin.stream.commit.checkpoint`, which reads Spark's offset files.
+The others are in `scheduler`, `splitting` and `tocsin.stream.commit.checkpoint`, which reads Spark's offset files.
 A private hook that serves only speed or tidiness may be missing. The job then runs without it, and logs that once.
 """
 
@@ -37,6 +37,8 @@ INTERRUPTION = "py4j.protocol.Py4JJavaError: An error occurred while calling sto
 Spark searches for it recursively, so the long traceback of a real interruption can overflow the JVM's default stack.
 """
 
+PERIODIC_GC = "spark.cleaner.periodicGC.interval"
+
 Batches = Iterator[pa.RecordBatch]
 
 _MAP_ARGUMENT = "tocsin.pass"
@@ -64,7 +66,7 @@ def shuffle_cleanup(has_shuffles: bool) -> dict[str, str]:
     """
     if installed_version() >= (4, 1):
         return {"spark.sql.classic.shuffleDependency.fileCleanup.enabled": "true"}
-    return {"spark.cleaner.periodicGC.interval": "1min"} if has_shuffles else {}
+    return {PERIODIC_GC: "1min"} if has_shuffles else {}
 
 
 def is_timestamp_overflow(message: str) -> bool:
@@ -215,7 +217,7 @@ def share_listeners(host: SparkSession, session: SparkSession) -> None:
     """Let the present and future listeners of ``host`` hear the streaming queries of a new session."""
     source, target = host.streams._jsqm, session.streams._jsqm
     with optional_hook("only the listeners that were added before the job's start hear it"):
-        bus = _declared_field(source, "listenerBus")
+        bus = declared_field(source, "listenerBus")
         scala_context(host).removeSparkListener(bus.get(target))
         bus.set(target, bus.get(source))
         return
@@ -225,7 +227,8 @@ def share_listeners(host: SparkSession, session: SparkSession) -> None:
         target.addListener(listener)
 
 
-def _declared_field(owner: Any, name: str) -> Any:
+def declared_field(owner: Any, name: str) -> Any:
+    """Return a private field of a JVM object's class, ready to be read or set."""
     field = owner.getClass().getDeclaredField(name)
     field.setAccessible(True)
     return field

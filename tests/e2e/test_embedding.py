@@ -307,7 +307,7 @@ def test_spark_connect_is_told_of_match():
 def test_without_the_hook_the_present_listeners_hear_a_session_and_stages_are_told_apart(spark, monkeypatch, tmp_path):
     host, session, listener, go = spark.newSession(), spark.newSession(), Listener(), tmp_path / "go"
     host.streams.addListener(listener)
-    monkeypatch.setattr(shims, "_declared_field", None)
+    monkeypatch.setattr(shims, "declared_field", None)
     shims.share_listeners(host, session)
 
     def hold(batches):

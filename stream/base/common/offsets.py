@@ -28,6 +28,11 @@ def distance(reached: Offsets, end: Offsets) -> int:
     return sum(max(0, offset - reached.get(partition, 0)) for partition, offset in end.items())
 
 
+def range_sizes(reached: Offsets, end: Offsets) -> Offsets:
+    """Return the `distance` in each partition where it is not 0."""
+    return {partition: size for partition, offset in end.items() if (size := offset - reached.get(partition, 0)) > 0}
+
+
 @dataclass(frozen=True)
 class SourceTopics:
     """The topics that a query reads. Each of their partitions has a *slot*, so that one `Offsets` describes them all.

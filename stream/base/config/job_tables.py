@@ -135,6 +135,9 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
             "tasks for large ones."
         ),
     ] = "driver"
+    split_partitions: Annotated[
+        bool, Meta(description="Whether several cores may match one partition's events during a backlog.")
+    ] = True
     max_events_per_batch: Annotated[
         Count | None,
         Meta(description="Maximum number of events in a micro-batch. Unset: about two seconds of work."),
@@ -240,6 +243,11 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
             "backdate an event. A replayed dead letter then counts at the time of its replay."
         ),
     ] = False
+
+    @property
+    def splits(self) -> bool:
+        """Whether the job may split a partition's offset range among several tasks."""
+        return self.split_partitions and self.shards == 1
 
     @property
     def forwards(self) -> bool:

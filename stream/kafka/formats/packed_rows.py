@@ -46,9 +46,14 @@ def unpack(batches: Iterable[pa.RecordBatch]) -> Batches:
     for batch in batches:
         if batch.num_rows and batch.column(0)[0].as_py() == Kind.PACKED:
             for value in batch.column(2):
-                yield from pa.ipc.open_stream(value.as_buffer(), options=_READING)
+                yield from unpack_value(value)
         else:
             yield batch
+
+
+def unpack_value(value: pa.BinaryScalar) -> Batches:
+    """Return the batches in the value of one packed row."""
+    return iter(pa.ipc.open_stream(value.as_buffer(), options=_READING))
 
 
 def _run_packed(function: Callable[[Batches], Batches], batches: Batches) -> Batches:

@@ -69,6 +69,8 @@ class Kind(IntEnum):
     """key: an event's; value: the rest of its record. From a shard, the value is empty if it is only counted."""
     WARNING = 29
     """value: a text for the driver to log."""
+    REPORT = 95
+    """value: a `tocsin.stream.commit.task_report.TaskReport` in MessagePack. It is the task's last row."""
     PACKED = 96
     """value: batches of rows as an Arrow IPC stream; see `formats.packed_rows`."""
     OVERFLOW = 97

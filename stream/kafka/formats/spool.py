@@ -29,6 +29,11 @@ class SpoolPlan(msgspec.Struct, frozen=True):
     folder: str
     inline_bytes: int
 
+    def for_pieces(self, partitions: int, pieces: int) -> SpoolPlan:
+        """Return the plan of tasks that share the room of fewer partitions."""
+        shares = max(partitions, FULL_SHARES)
+        return SpoolPlan(self.folder, self.inline_bytes * shares // max(pieces, shares))
+
 
 def inline_share(spool_bytes: int, tasks: int) -> int:
     """Return the bytes that each task may return, so that the driver's memory does not grow with their number."""

@@ -21,11 +21,11 @@ from tocsin.stream.commit import output as output_module
 from tocsin.stream.commit.run_claim import task_id
 from tocsin.stream.commit.task_rows import TruncatedInput
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats import packed_rows, rows
 from tocsin.stream.queries import worker_pass
 from tocsin.stream.state.startup import preparation
 from tocsin.stream.state.startup.preparation import Preparation
-from tocsin.stream.workers.topic_dispatch import shard_candidates_by_topic
+from tocsin.stream.workers.topic_dispatch import match_by_topic, shard_candidates_by_topic
 
 
 class Killed(BaseException):
@@ -109,6 +109,50 @@ def test_a_worker_that_outlives_its_task_commits_only_what_it_has_read(job, sett
     run.attempt = after_failed_attempts
     run.batch()
     job.assert_delivered_once()
+
+
+@pytest.mark.parametrize("most", [3_000, 500_000])
+def test_pieces_that_are_cut_anywhere_commit_only_whole_events(job, monkeypatch, most):
+    cuts = iter(range(1, 20))
+
+    def after_a_failed_attempt(task):
+        for cut in cuts:
+            with suppress(TruncatedInput):
+                task(cut)
+        return task()
+
+    monkeypatch.setattr(packed_rows, "PACKED_BYTES", 1)
+    run = job.start("tasks", f"job.max_matches_at_once={most}")
+    run.match_piece = match_by_topic
+    run.attempt = after_a_failed_attempt
+    run.batch()
+    job.assert_delivered_once()
+    assert "an earlier attempt committed a part of it" in run.log[0]
+
+
+@pytest.mark.parametrize("kind", [rows.POSTPONED, rows.FAILED])
+def test_nothing_is_committed_after_a_piece_with_an_error(job, kind):
+    errors = [rows.record_batch(kind, [None], [b"not now"])]
+
+    def fail_once(task, batches):
+        batches = list(batches)
+        is_second = batches and batches[0]["offset"][0].as_py() == 20
+        return iter([errors.pop()]) if errors and is_second else match_by_topic(task, iter(batches))
+
+    run = job.start("tasks", "job.max_matches_at_once=1")
+    run.match_piece = fail_once
+    if kind == rows.FAILED:
+        with pytest.raises(TocsinError, match="not now"):
+            run.batch()
+        assert run.output._read_committed([1, 1]) == END | {0: 20}
+    run.batch()
+    job.assert_delivered_once()
+    assert not errors
+
+
+def test_the_limit_of_auto_counts_pieces(job):
+    commits = job.start("auto").commits
+    assert [commits.driver_limit(END, pieces).args for pieces in (0, 16, 64)] == [(8e6,), (8e6,), (2e6,)]
 
 
 @pytest.mark.parametrize("shards", [1, 2])

@@ -73,6 +73,8 @@ def test_removed_index_is_detected_before_matching(tmp_path: Path) -> None:
 class PostponedTwice:
     """A fake frame and plan. Each pass spools a row, and the first two are postponed."""
 
+    sparkSession = SimpleNamespace(sparkContext=SimpleNamespace(defaultParallelism=1))  # noqa: N815 (Spark's name)
+
     def __init__(self, plan: SpoolPlan) -> None:
         self.files: list[int] = []
         self._plan = plan

@@ -54,7 +54,7 @@ def test_later_passes_of_a_planner_get_their_own_arguments(spark, task, monkeypa
     frame = spark.newSession().createDataFrame(pa.Table.from_batches(PARTITIONS)).repartitionById(3, "partition")
     planner, tasks = PassPlanner(), []
     for one in (msgspec.structs.replace(task, version=1), msgspec.structs.replace(task, committed={1: 30})):
-        plan = planner.plan_for_driver(frame, one, END, None)
+        plan = planner.plan_for_driver(frame, one, END, None, 0)
         found = list(packed_rows.unpack(plan.toArrow().to_batches()))
         assert sorted(output(found), key=repr) == sorted(run_apart(one), key=repr)
         tasks.append(len(rows.values_of(found, rows.COUNTS)))

@@ -19,6 +19,7 @@ from tocsin.index.segments.shards import Shard
 from tocsin.stream.base.common.index_location import IndexLocation
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.base.config.settings import load_settings
+from tocsin.stream.commit import piece_rows
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.commit.task_rows import keep_in_partition, merge_unless_failed
 from tocsin.stream.kafka import clients
@@ -105,6 +106,7 @@ class Run:
         self.attempt = lambda task: task()
         self.candidates = shard_candidates_by_topic
         self.end = END
+        self.match_piece = None  # if set, tasks commit split partitions
 
     def batch(self, slots=END, alerts=None):
         run = self
@@ -116,7 +118,9 @@ class Run:
         query = EventBatches(
             None, None, self.output, IndexProgress(0, {}), None, self.log.append, None, None, 0.0, self.commits
         )
-        return replace(query, alerts=alerts or query.alerts)._match_and_commit(Passes(query, None, 0, self.end, None))
+        return replace(query, alerts=alerts or query.alerts)._match_and_commit(
+            Passes(query, None, 0, self.end, None, pieces=0)
+        )
 
     def batch_through_callback(self):
         def match(finish, observe):
@@ -134,8 +138,11 @@ class Run:
         function = partial(match_by_topic, task)
         if self.shards > 1:
             function = partial(merge_unless_failed, partial(merge_batches, task))
-        shipped = pickle.dumps(partial(finish, function))
         source = self.job.input if self.shards == 1 else partial(self._shuffled, task)
+        if self.match_piece is not None:
+            function = piece_rows.join_pieces
+            source = partial(self._pieces, task)
+        shipped = pickle.dumps(partial(finish, function))
 
         def run_task(slot, batches=None):
             return list(pickle.loads(shipped)(islice(source(slot), batches)))
@@ -143,6 +150,10 @@ class Run:
         results = [batch for slot in slots for batch in self.attempt(partial(run_task, slot))]
         table = pa.Table.from_batches(results, rows.SCHEMA)
         return SimpleNamespace(toArrow=lambda: table)
+
+    def _pieces(self, task, slot):
+        for piece in ([], *([batch] for batch in self.job.input(slot))):
+            yield from piece_rows.match_piece(self.job.source, partial(self.match_piece, task), iter(piece))
 
     def _shuffled(self, task, slot):
         functions = [partial(self.candidates, task, Shard(number, task.shards)) for number in range(task.shards)]

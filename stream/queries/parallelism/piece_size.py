@@ -1,0 +1,64 @@
+"""Chooses the size of the pieces from the times of a micro-batch."""
+
+from __future__ import annotations
+
+import heapq
+import math
+from collections.abc import Iterable
+from functools import partial
+
+from tocsin.stream.queries.parallelism.load import BatchLoad
+from tocsin.stream.queries.pass_cost import SMALL_EVENTS, TASK_SECONDS
+
+PIECES_PER_CORE = (0.75, 1, 1.5, 2, 3)
+"""The candidates. The best one leaves few cores idle during the last wave of tasks."""
+
+MARGIN = 1.02
+"""Without it, a partition whose share grows a little would get another piece, and the pass another wave."""
+
+MIN_GAIN = 0.1
+"""The share of a micro-batch's time that splitting must be expected to save."""
+
+DRIVER_SECONDS = 0.005
+"""The driver's time for a task, which the cores cannot share."""
+
+SHUFFLE_SECONDS = 0.15
+SHUFFLE_SHARE = 0.1
+"""The fixed time of a second stage, and what the shuffle adds to the time of matching."""
+
+
+def choose_piece_size(load: BatchLoad, events: int, needs_shuffle: bool) -> int | None:
+    """Return the most offsets in a piece for a similar micro-batch of so many events, or None if it is best whole."""
+    measured = sum(load.sizes.values())
+    growth = events / measured
+    sizes = sorted(math.ceil(size * growth) for size in load.sizes.values())  # Spark may start the largest last
+    largest = max(sizes)
+    predict = partial(_predict_seconds, sizes, load.cores, load.matching / measured)
+
+    own_cores = load.cores * largest / sum(sizes)
+    counts = [max(2, int(own_cores * factor)) for factor in PIECES_PER_CORE]
+    best = min((max(SMALL_EVENTS, math.ceil(MARGIN * largest / count)) for count in counts), key=predict)
+    seconds = predict(best)
+    if needs_shuffle:
+        seconds += SHUFFLE_SECONDS + SHUFFLE_SHARE * seconds + TASK_SECONDS * len(sizes) / load.cores
+    if predict(largest) - seconds < MIN_GAIN * load.seconds * growth:
+        return None
+    # A fetch quota lets a burst pass. So the readers at most double, and it shows before they starve each other.
+    while count_pieces(sizes, best) > 2 * max(len(load.tasks), len(sizes)):
+        best = math.ceil(MARGIN * best)
+    return best
+
+
+def count_pieces(sizes: Iterable[int], piece_size: int) -> int:
+    """Return the number of tasks that Spark makes of offset ranges with these sizes."""
+    return sum(math.ceil(size / piece_size) for size in sizes)
+
+
+def _predict_seconds(sizes: list[int], cores: int, event_seconds: float, piece_size: int) -> float:
+    """Return the time of a pass. Spark divides a range evenly, and gives each task to the next free core."""
+    ends = [0.0] * cores
+    for size in sizes:
+        pieces = math.ceil(size / piece_size)
+        for _ in range(pieces):
+            heapq.heapreplace(ends, ends[0] + TASK_SECONDS + event_seconds * size / pieces)
+    return max(ends) + DRIVER_SECONDS * count_pieces(sizes, piece_size)

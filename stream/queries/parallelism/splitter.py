@@ -1,0 +1,78 @@
+"""Lets Spark split the large offset ranges of a backlog into pieces, so that few partitions keep many cores busy."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from tocsin.stream.base.common.offsets import Offsets
+from tocsin.stream.queries.parallelism.load import BatchLoad
+from tocsin.stream.queries.parallelism.piece_size import choose_piece_size, count_pieces
+from tocsin.stream.spark.splitting import is_cleaned_up, set_piece_size
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame, SparkSession
+    from pyspark.sql.streaming.query import StreamingQuery
+
+PAUSE_FACTOR = 10
+MAX_PAUSE_SECONDS = 300.0
+"""After tasks have waited for their input, nothing is split for ten times as long, but at most for this time."""
+
+FAILURE_PAUSE_SECONDS = 3_600.0
+
+MAX_SHUFFLE_BYTES = 250_000_000
+"""The most expected output for each core that is shuffled. Otherwise tasks that commit need no disk at all."""
+
+
+class RangeSplitter:
+    """Sets the size of the pieces from one micro-batch to the next, because Spark splits before the handler runs.
+
+    Attributes
+    ----------
+    piece_size
+        The most offsets in a task of the next micro-batch, or None if it has a task for each partition.
+    """
+
+    def __init__(self, needs_shuffle: bool = False) -> None:
+        self.piece_size: int | None = None
+        self._needs_shuffle = needs_shuffle
+        self._query: StreamingQuery | None = None
+        self._paused_until = 0.0
+
+    def attach(self, query: StreamingQuery, spark: SparkSession) -> None:
+        """Start to steer a query, unless this Spark would let the leftovers of the pieces pile up."""
+        if is_cleaned_up(spark, self._needs_shuffle):
+            self._query = query
+
+    def count_pieces(self, frame: DataFrame, sizes: Offsets) -> int:
+        """Return the number of tasks of a frame with these ranges, or 0 if no partition has more than one.
+
+        A wrong 0 would lose events, so both the frame and the sizes must agree on it.
+        """
+        assert self.piece_size is not None
+        pieces = max(frame.rdd.getNumPartitions(), count_pieces(sizes.values(), self.piece_size))
+        return pieces if pieces > len(sizes) else 0
+
+    def observe(self, load: BatchLoad, limit: int, event_bytes: float) -> None:
+        """Prepare the next micro-batch, of up to ``limit`` events. Call this from the handler, after the last pass.
+
+        ``event_bytes`` is the expected output of an event if tasks may commit it, and otherwise 0.
+        """
+        if self._query is not None:
+            size = self._choose(load, limit, event_bytes)
+            if size != self.piece_size and set_piece_size(self._query, size):
+                self.piece_size = size
+
+    def pause(self, seconds: float = FAILURE_PAUSE_SECONDS) -> None:
+        """Split nothing for some time, from the next micro-batch on."""
+        self._paused_until = max(self._paused_until, time.monotonic() + seconds)
+
+    def _choose(self, load: BatchLoad, limit: int, event_bytes: float) -> int | None:
+        if not load.is_backlog:
+            return None
+        if load.excess_reading:
+            self.pause(min(PAUSE_FACTOR * load.excess_reading, MAX_PAUSE_SECONDS))
+            return None
+        if time.monotonic() < self._paused_until or limit * event_bytes > MAX_SHUFFLE_BYTES * load.cores:
+            return None
+        return choose_piece_size(load, limit, self._needs_shuffle)

@@ -1,0 +1,66 @@
+"""The settings and the optional hooks with which Spark reads one Kafka partition in several tasks."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from tocsin.stream.spark.shims import (
+    PERIODIC_GC,
+    connect_gateway,
+    declared_field,
+    optional_hook,
+    scala_context,
+    shuffle_cleanup,
+)
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+    from pyspark.sql.streaming.query import StreamingQuery
+
+FETCH_CACHE = {
+    "spark.kafka.consumer.fetchedData.cache.timeout": "5s",
+    "spark.kafka.consumer.fetchedData.cache.evictorThreadRunInterval": "1s",
+}
+"""An executor keeps each task's last poll for a task that continues there, by default for five to six minutes.
+
+No task continues at the end of a piece, so a long backlog would fill the heap with them.
+"""
+
+_NO_SPLITS = "a backlog uses only one core for each partition"
+_CALCULATOR = "org.apache.spark.sql.kafka010.KafkaOffsetRangeCalculator$"
+
+
+def is_cleaned_up(spark: SparkSession, has_shuffles: bool) -> bool:
+    """Return whether Spark soon drops what split micro-batches leave behind. Another program may have started it."""
+    with optional_hook(_NO_SPLITS):
+        seconds = scala_context(spark).getConf().getTimeAsSeconds
+        if not all(0 < seconds(name, "0") <= 10 for name in FETCH_CACHE):
+            return False
+        needed = shuffle_cleanup(True) if has_shuffles else {}
+        if PERIODIC_GC in needed:
+            return bool(0 < seconds(PERIODIC_GC, "0") <= 60)
+        return all(spark.conf.get(name, None) == value for name, value in needed.items())
+    return False
+
+
+def set_piece_size(query: StreamingQuery, offsets: int | None) -> bool:
+    """Set or remove the Kafka source's ``maxRecordsPerPartition``, and return whether that worked.
+
+    The public option is fixed when the query starts. Only the last call here has an effect, so a failure has none.
+    """
+    with optional_hook(_NO_SPLITS):
+        reader = query._jsq.streamingQuery().uniqueSources().head()._1().kafkaOffsetReader()
+        options_of = getattr(connect_gateway().jvm, "org.apache.spark.sql.util.CaseInsensitiveStringMap")
+        options = options_of({} if offsets is None else {"maxRecordsPerPartition": str(offsets)})
+        factory = reader.getClass().getClassLoader().loadClass(_CALCULATOR).getField("MODULE$").get(None)
+        declared_field(reader, "rangeCalculator").set(reader, factory.apply(options))
+        return True
+    return False
+
+
+def count_cores(spark: SparkSession) -> int:
+    """Return the number of tasks that the present executors can run at once."""
+    with optional_hook("the job takes spark.default.parallelism for its number of cores"):
+        context = scala_context(spark)
+        return max(1, int(context.maxNumConcurrentTasks(context.resourceProfileManager().defaultResourceProfile())))
+    return spark.sparkContext.defaultParallelism

@@ -1,0 +1,166 @@
+"""Which backlogs are split, and which get advice."""
+
+import math
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from tocsin.stream.base.common.offsets import SourceTopics
+from tocsin.stream.commit.task_report import TaskReport
+from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.kafka.formats.spool import SpoolPlan, inline_share
+from tocsin.stream.queries.parallelism import splitter as splitting
+from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
+from tocsin.stream.queries.parallelism.load import BatchLoad, estimate_shard_reports
+from tocsin.stream.queries.parallelism.piece_size import choose_piece_size
+from tocsin.stream.queries.parallelism.splitter import RangeSplitter
+
+HOT = [80_000, *[8_000] * 15]
+
+
+def load_of(sizes, cores=16, piece_size=None, event_us=60, reading=0.0, other_seconds=0.2, **changes):
+    tasks = []
+    for slot, size in enumerate(sizes):
+        pieces = math.ceil(size / (piece_size or size))
+        records = size // pieces
+        tasks += pieces * [TaskReport(f"host{slot % 4}", slot, 0, 0, records, reading, records * event_us / 1e6)]
+    times = [task.matching for task in tasks]
+    seconds = max(*times, sum(times) / cores) + reading + other_seconds
+    return replace(BatchLoad(dict(enumerate(sizes)), tasks, {}, seconds, cores, True), **changes)
+
+
+def tasks_over_time(sizes, cores, needs_shuffle=False, **times):
+    size, counts = None, []
+    for _ in range(9):
+        load = load_of(sizes, cores, size, **times)
+        counts.append(len(load.tasks))
+        size = choose_piece_size(load, sum(sizes), needs_shuffle)
+    return counts
+
+
+@pytest.mark.parametrize("needs_shuffle", [False, True])
+@pytest.mark.parametrize(
+    ("sizes", "cores", "tasks"),
+    [
+        ([30_000], 2, 2),
+        ([30_000], 1, 1),
+        ([30_000] * 4, 16, 16),
+        ([30_000] * 5, 16, 15),
+        (HOT, 16, 24),
+        ([30_000] * 16, 16, 16),
+        ([9_000, 9_500, 10_000, 10_500], 2, 4),
+        ([5_000] * 100, 16, 100),
+    ],
+)
+def test_the_pieces_fill_the_cores_and_even_partitions_stay_whole(sizes, cores, tasks, needs_shuffle):
+    assert tasks_over_time(sizes, cores, needs_shuffle)[-2:] == [tasks, tasks]
+
+
+def test_the_readers_at_most_double():
+    assert tasks_over_time([100_000], 16)[:6] == [1, 2, 4, 8, 16, 16]
+
+
+def test_nothing_is_split_for_little_gain():
+    assert set(tasks_over_time([2_000], 16, event_us=5_000)) == {1}
+    assert set(tasks_over_time([30_000], 16, other_seconds=30)) == {1}
+    assert [tasks_over_time([6_000], 2, needs_shuffle)[-1] for needs_shuffle in (False, True)] == [2, 1]
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    clock = SimpleNamespace(now=1.0, monotonic=lambda: clock.now)
+    monkeypatch.setattr(splitting, "time", clock)
+    return clock
+
+
+def splits_after(splitter, event_bytes=0, **changes):
+    return splitter._choose(load_of([30_000], **changes), 30_000, event_bytes) is not None
+
+
+def test_only_a_backlog_whose_output_fits_on_a_disk_is_split():
+    assert splits_after(RangeSplitter(), event_bytes=2_000)
+    assert not splits_after(RangeSplitter(), event_bytes=1_000_000)
+    assert not splits_after(RangeSplitter(), is_backlog=False)
+
+
+@pytest.mark.parametrize(("reading", "pause"), [(3.8, 20), (1_000, 300)])
+def test_a_wait_for_the_brokers_pauses_splitting(clock, reading, pause):
+    splitter = RangeSplitter()
+    assert not splits_after(splitter, reading=reading)
+    clock.now += pause - 1
+    assert not splits_after(splitter)
+    clock.now += 2
+    assert splits_after(splitter)
+
+
+@pytest.mark.parametrize(
+    ("tasks", "sizes", "pieces"), [(2, [10, 3], 0), (3, [11, 3], 3), (5, [9, 3], 5), (2, [11, 3], 3)]
+)
+def test_in_doubt_a_frame_is_split(tasks, sizes, pieces):
+    splitter = RangeSplitter()
+    splitter.piece_size = 10
+    frame = SimpleNamespace(rdd=SimpleNamespace(getNumPartitions=lambda: tasks))
+    assert splitter.count_pieces(frame, dict(enumerate(sizes))) == pieces
+
+
+@pytest.mark.parametrize(("partitions", "pieces"), [(1, 2), (4, 64), (32, 64), (64, 20)])
+def test_pieces_return_no_more_than_as_many_partitions(partitions, pieces):
+    plan = SpoolPlan("", inline_share(8_000_000, partitions)).for_pieces(partitions, pieces)
+    assert plan.inline_bytes == inline_share(8_000_000, max(partitions, pieces))
+
+
+def advice_for(*loads):
+    log = []
+    advice = IdleAdvice(SourceTopics(("orders", "clicks")), log.append)
+    for load in loads:
+        advice.observe(load)
+    return log
+
+
+def with_slow_host():
+    load = load_of([10_000] * 16, seconds=3.2)
+    for task in load.tasks[1::4]:
+        task.matching *= 5
+    return load
+
+
+def with_shards(shards):
+    load = load_of([30_000] * 2)
+    return replace(load, tasks=estimate_shard_reports(Counts(match_ns=shards * 36 * 10**8), load.sizes, shards))
+
+
+@pytest.mark.parametrize(
+    ("load", "words"),
+    [
+        (load_of([30_000] * 4, seconds=1.8), "keeps 25% of 16 cores busy, because its events are in only 4 partitions"),
+        (load_of(HOT[::-1]), "partition 7 of clicks is hot, with 40% of the events"),
+        (load_of(HOT, piece_size=8_000, writing={0: 2.0}, seconds=3.0), "partition 0 of orders is hot"),
+        (with_slow_host(), "the executor on host1 takes 5.0 times as long"),
+        (with_shards(2), "only 2 partitions"),
+    ],
+)
+def test_idle_cores_are_explained_once(load, words):
+    assert advice_for(*[load] * 4, load_of([10], is_backlog=False), *[load] * 4) == []
+    [line] = advice_for(*[load] * 20)
+    assert words in line
+
+
+@pytest.mark.parametrize(
+    "load",
+    [
+        load_of([30_000] * 16),
+        load_of([30_000] * 4, piece_size=7_500),
+        with_shards(8),
+        load_of([30_000] * 4, reading=1.9),
+        load_of([30_000] * 4, is_backlog=False),
+        load_of([30_000] * 4, other_seconds=5),  # the driver's writing has its own advice
+        load_of([30_000], tasks=[]),  # only aborted records
+    ],
+)
+def test_a_healthy_or_waiting_job_gets_no_advice(load):
+    assert advice_for(*[load] * 20) == []
+
+
+def test_a_job_that_is_still_adding_pieces_gets_no_advice():
+    assert advice_for(*(load_of([2**22], 256, 2 ** (22 - step)) for step in range(9))) == []
