@@ -7,11 +7,14 @@ import signal
 import subprocess
 import sys
 import tarfile
+from pathlib import Path
 
 from tests.cluster.deployment import INSTALLATION, MASTER, SPARK, SPARK_HOME
 from tests.e2e.cluster import JAVA_OPTIONS
 from tests.e2e.harness import PATIENCE
 from tests.support.installation import ROOT
+from tests.support.stream.forced_splits import split_passes, with_forced_splits
+from tocsin.stream.commit import failpoints
 
 STORE_SECONDS, FROZEN_SECONDS = 5.0, 10.0
 
@@ -109,6 +112,27 @@ class Incidents:
         worker.power_off()
         self._first = self._deployment.add_worker()
         self._start(self._command)
+
+    def between_stages(self):
+        """A worker is lost with the output of its pieces, after they have ended and before their tasks commit."""
+        job = self._job
+        assert job.stop() == 0
+        worker = self._deployment.add_worker(**{failpoints.VARIABLE: str(job.folder / "failpoint")})
+        self._start([*with_forced_splits(self._command), "--set=job.commit=tasks"], TOCSIN_PORTABLE="1")
+        self._await_matching(worker)
+        self._load.client.await_committed(job.events_group, job.topics.events)
+        spark_log = Path(job.settings.job.log_file)
+        failures = spark_log.read_text().count("FetchFailed")
+        self._deployment.driver.signal(signal.SIGSTOP)  # so that the events are one micro-batch
+        for _ in range(20):
+            self._load.publish()
+        job.arm("task.initialized", signal.SIGSTOP)
+        self._deployment.driver.signal(signal.SIGCONT)
+        self._load.run_until(lambda: not job.armed, f"a task that commits on {worker.name}")
+        worker.power_off()
+        self._load.run_until_delivered()
+        assert split_passes(job.folder)["tasks"] or not job.settings.job.splits
+        assert spark_log.read_text().count("FetchFailed") > failures, "no output was lost"
 
     def running_session(self):
         """The job is started again in a session that a program has created."""

@@ -5,13 +5,16 @@ Spark offers neither from outside: its UI cancels only whole stages, and specula
 
 import contextlib
 import os
+import random
+import runpy
 import signal
 import sys
 import threading
+from pathlib import Path
 
 CANCEL, SPECULATE = signal.SIGUSR1, signal.SIGUSR2
 
-USUAL_FOLDS = "SOAK_USUAL_FOLDS"
+USUAL_THRESHOLDS = "SOAK_USUAL_THRESHOLDS"
 """The environment variable that makes the job write deletion files no more often than in production."""
 
 KILLED = "TaskKilled"
@@ -25,6 +28,9 @@ SPECULATION = {
     "spark.spark.speculation.task.duration.threshold": "100ms",
 }
 """Makes every task that is slower than a sibling eligible. A local master checks that only on `SPECULATE`."""
+
+PIECE_SIZES = (None, 10, 25, 60)
+"""Each micro-batch draws one, so that faults meet whole partitions, pieces, and the changes between them."""
 
 
 def cancel(scheduler):
@@ -64,8 +70,10 @@ if __name__ == "__main__":
 
     stage.MIN_SNAPSHOT_BYTES = 50_000  # so that restarts find snapshots, and faults interrupt some
     changelog.TRANSACTION_BYTES = 50_000  # so that an import takes several transactions
-    if not os.environ.get(USUAL_FOLDS):
+    if not os.environ.get(USUAL_THRESHOLDS):
         deletions.MAX_RECENT = 2  # so that a few subscriptions have deletion files too, and faults interrupt folds
+        support = runpy.run_path(Path(__file__).parents[1] / "support" / "stream" / "forced_splits.py")
+        support["force_splits"](Path.cwd(), choose=lambda: random.choice(PIECE_SIZES))
     signal.signal(CANCEL, on_signal)
     signal.signal(SPECULATE, on_signal)
     sys.exit(main())

@@ -23,6 +23,9 @@ EVENTS_AT_ONCE = 5
 CHANGES, ABORTED = 0.3, 0.1
 """Share of rounds that change a subscription, and share that begin with an aborted transaction."""
 
+SKEW = 0.8
+"""Share of the events in the first of the two partitions."""
+
 BYSTANDERS_AT_ONCE = 20
 
 BURST, UNREADABLE_AT = 120, 100
@@ -149,8 +152,9 @@ class Generator:
 
     def _send_event(self, producer: Producer, partition: int = -1) -> Pending:
         event = {"a": self._random.randrange(8), "b": self._random.randrange(10)}
+        if partition < 0 and (self.policies is not None or self.forwarding is None):  # otherwise the keys decide
+            partition = int(self._random.random() >= SKEW)
         if self.policies is not None:
-            partition = self._random.randrange(2) if partition < 0 else partition
             event |= {"k": 10 * partition + self._random.randrange(3), "n": next(self._numbers)}
         record = Record(None, msgspec.json.encode(event))
         if self.forwarding is not None:

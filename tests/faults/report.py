@@ -44,6 +44,8 @@ class Report:
         The pairs that the job's ratification has checked, and the differences and errors that it has reported.
     waits
         By kind of fault, the seconds for which sound tenants were held up each time, if the fault measures that.
+    splits
+        The passes with split partitions, by commit mode.
     """
 
     faults: Counter[str] = field(default_factory=Counter)
@@ -63,6 +65,7 @@ class Report:
     ratified: int = 0
     unratified: list[str] = field(default_factory=list)
     waits: dict[str, list[float]] = field(default_factory=dict)
+    splits: Counter[str] = field(default_factory=Counter)
 
     def save(self, file: Path) -> None:
         """Write everything to a file that `load` reads."""
@@ -82,7 +85,7 @@ class Report:
         """
         try:
             saved = json.loads(file.read_text(encoding="utf-8"))
-            for name in ("faults", "stuck", "ended", "spent"):
+            for name in ("faults", "stuck", "ended", "spent", "splits"):
                 saved[name] = Counter(saved[name])
             saved["runs"] += 1
             saved["verdicts"] = {kind: Verdict(**verdict) for kind, verdict in saved["verdicts"].items()}
@@ -118,9 +121,9 @@ class Report:
 
     @property
     def good(self) -> bool:
-        """Whether the notifications were right, the job has ratified some, and it never got stuck or exited unduly."""
+        """Whether the notifications were right, the job has ratified and split, and it has stayed up."""
         stayed_up = not self.stuck.total() and not (self.must_stay_up and self.ended.total())
-        return self.total.good and stayed_up and self.ratified > 0 and not self.unratified
+        return self.total.good and stayed_up and self.ratified > 0 and not self.unratified and all(self.splits.values())
 
     def ratification(self) -> list[str]:
         """Return the lines that describe the job's own checks."""
@@ -145,6 +148,7 @@ class Report:
         return (
             f"{self.faults.total()} faults in {self.seconds:,.0f} s, {self.events:,} events, {self.changes:,} changes "
             f"of subscriptions, {self.aborted:,} aborted transactions on the input topics"
+            + "".join(f", {count:,} split passes with {commit}" for commit, count in sorted(self.splits.items()))
         )
 
     def show(self) -> None:

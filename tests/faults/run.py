@@ -8,7 +8,8 @@ One writer continuously publishes events and changes a few dozen subscriptions. 
 fault, the job must commit all published events; it counts as stuck after `tests.e2e.harness.PATIENCE` seconds without
 progress. The notifications are then compared with the oracle and the table is written, so an interrupted run keeps its
 results. ``--resume`` continues such a run with a new job and broker. The run also fails if the job's own
-ratification reports a difference or an error, or checks nothing.
+ratification reports a difference or an error, or checks nothing. Most events are in one partition, and the job is made
+to split small micro-batches. Without shards, the run fails unless it has done so in each of its commit modes.
 
 With ``--brokers 3`` the job connects directly to a replicated cluster, the faults are those of
 `tests.faults.cluster_faults`, and an exit of the job is a failure too. ``--forward`` then adds the incidents of
@@ -68,6 +69,7 @@ class Trial:
         self._report = report
         self._before = (report.seconds, report.events, report.changes, report.aborted)
         self._ratified_before = report.ratified, report.unratified
+        self._splits_before = report.splits
         report.must_stay_up = world.must_stay_up
         self._order = Order()
         world.start()
@@ -139,6 +141,8 @@ class Trial:
         pairs, problems = self._world.ratification()
         self._report.ratified = self._ratified_before[0] + pairs
         self._report.unratified = self._ratified_before[1] + problems
+        self._report.splits = self._world.splits()
+        self._report.splits.update(self._splits_before)
 
     def _inject(self, kind: str) -> None:
         pending = self._load.produce()  # in flight during the fault

@@ -33,7 +33,7 @@ from benchmarks.support.command import amount, count_or_none, parser
 from benchmarks.support.command import run as run_command
 from benchmarks.support.results import require_file
 from tests.e2e.harness import Client, JobUnderTest, set_topic_config
-from tests.faults.driver import USUAL_FOLDS
+from tests.faults.driver import USUAL_THRESHOLDS
 from tests.faults.report import Report
 from tests.faults.run import Trial
 from tests.faults.world import World
@@ -81,7 +81,7 @@ class SoakWorld(World):
     def __init__(self, broker: Broker, folder: Path, seed: int, size: int) -> None:
         super().__init__(broker.bootstrap_servers, folder, seed, {KIND: SoakWorld.run_round}, {})
         self._size = size
-        self.job.environment[USUAL_FOLDS] = "1"
+        self.job.environment[USUAL_THRESHOLDS] = "1"
         ensure_topics(self.job.settings)
         set_topic_config(self.servers, self.job.topics.subscriptions, "delete.retention.ms", f"{TOMBSTONE_SECONDS}000")
 

@@ -6,6 +6,7 @@ import contextlib
 import random
 import signal
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ import psutil
 
 from tests.e2e.harness import JobUnderTest, Topics
 from tests.faults import driver, forwarding
+from tests.support.stream.forced_splits import split_passes
 from tests.support.stream.ratification import ratification_of
 
 ARMED_SECONDS = 10.0
@@ -140,6 +142,14 @@ class World:
         """Return the pairs that all jobs have checked, and the differences and errors that they have reported."""
         found = list(map(ratification_of, self._jobs))
         return sum(one.pairs for one in found), [problem for one in found for problem in one.problems]
+
+    def splits(self) -> Counter[str]:
+        """Return the number of split passes in each commit mode that has run and may split."""
+        splits = Counter[str]()
+        for job in self._jobs:
+            if job.settings.job.splits and ratification_of(job).batches:
+                splits[job.settings.job.commit] += split_passes(job.folder).total()
+        return splits
 
     def close(self) -> None:
         for job in self._jobs:

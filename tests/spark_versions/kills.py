@@ -12,6 +12,7 @@ from confluent_kafka.admin import NewPartitions
 from tests.e2e.exchange import Exchange
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, started
 from tests.support.stream.brokers import Broker
+from tests.support.stream.forced_splits import split_passes, with_forced_splits
 from tests.support.waiting import wait_for
 from tocsin.stream.base.jvm import broker as embedded
 from tocsin.stream.base.jvm import jars
@@ -61,6 +62,23 @@ def test_scheduled_runs_after_unfinished_micro_batches_and_a_new_partition(broke
             exchange.check()
         finally:
             job.clean_up()
+
+
+def test_split_partitions_for_the_driver_and_for_tasks(broker, tmp_path):
+    job = JobUnderTest(broker.bootstrap_servers, Topics(), tmp_path, commit="auto", top=3, spool_bytes=60_000)
+    job.process.command = with_forced_splits(job.process.command)
+    with started(job, broker.bootstrap_servers) as client:
+        exchange = Exchange(job, client)
+        job.arm("task.offsets-sent", signal.SIGKILL)
+        for count in (1, 24, 200) * 3:  # a micro-batch can end among the events
+            exchange.publish(count)
+            exchange.check()
+            if len(split_passes(tmp_path)) == 2:
+                break
+    assert set(split_passes(tmp_path)) == {"driver", "tasks"}
+    assert not job.armed
+    for words in ("lacks a hook", "a split micro-batch has failed"):
+        assert words not in job.process.log.read_text()
 
 
 def kill_in_each_mode(servers, folder):

@@ -26,6 +26,7 @@ KILLS = "tests/spark_versions/kills.py"
 JOB = (
     f"{KILLS}::test_on_the_embedded_broker",
     f"{KILLS}::test_scheduled_runs_after_unfinished_micro_batches_and_a_new_partition",
+    f"{KILLS}::test_split_partitions_for_the_driver_and_for_tasks",
     "tests/stream/queries/test_batch_size.py",
 )
 EMBEDDING = (
