@@ -7,7 +7,7 @@ import re
 import signal
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,7 +17,7 @@ import psutil
 from rich.console import Console
 
 from benchmarks.harness.job import BenchJob, Command, loading_seconds
-from benchmarks.harness.load import LatencyProbe, LoadGenerator
+from benchmarks.harness.load import ANY_PARTITION, LatencyProbe, LoadGenerator
 from benchmarks.support import processes
 from tocsin.stream.apps.demo.workload import Workload, build_workload
 from tocsin.stream.base.jvm.broker import Broker
@@ -52,7 +52,7 @@ class RunningJob:
         """Return the Python workers and the daemon that forks them."""
         return [one for one in self._members() if re.search(r" -m \S+\.daemon\b", processes.command_of(one))]
 
-    def drain(self, events: int) -> Drain:
+    def drain(self, events: int, partitions: Sequence[int] = (ANY_PARTITION,)) -> Drain:
         """Publish a backlog and wait until the job has committed it.
 
         The job is suspended meanwhile and the latency probe is closed, so neither client takes CPU time from the drain.
@@ -61,7 +61,7 @@ class RunningJob:
         members = self._members()
         processes.send(signal.SIGSTOP, members)
         try:
-            self.load.burst(events)
+            self.load.burst(events, partitions)
             before = self._cpu_seconds()
         finally:
             processes.send(signal.SIGCONT, members)

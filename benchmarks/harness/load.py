@@ -19,6 +19,8 @@ from benchmarks.support.background import repeating
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.producer import enqueue
 
+ANY_PARTITION = -1
+
 
 class Notification(msgspec.Struct):
     """The fields of a notification that the latency probe needs."""
@@ -154,10 +156,10 @@ class LoadGenerator:
         with repeating(lambda: self.steady(rate, 0.5)):
             yield
 
-    def burst(self, count: int) -> None:
-        """Publish ``count`` events as fast as the broker accepts them."""
-        for _ in range(count):
-            self._publish()
+    def burst(self, count: int, partitions: Sequence[int] = (ANY_PARTITION,)) -> None:
+        """Publish ``count`` events as fast as the broker accepts them, to these partitions in turn."""
+        for partition in itertools.islice(itertools.cycle(partitions), count):
+            self._publish(partition)
         self._producer.flush(120)
 
     def close(self) -> None:
@@ -165,5 +167,5 @@ class LoadGenerator:
         self._producer.flush(60)
         del self._producer
 
-    def _publish(self) -> None:
-        enqueue(self._producer, self._producer.poll, self._topic, next(self._events))
+    def _publish(self, partition: int = ANY_PARTITION) -> None:
+        enqueue(self._producer, self._producer.poll, self._topic, next(self._events), partition=partition)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import signal
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -22,6 +21,7 @@ from benchmarks.harness.job import BenchJob, loading_seconds
 from benchmarks.scale.workload import KeywordLoad
 from benchmarks.scaling.meter import ALERTS, JVM, MERGES, PYTHON, Meter, Seconds
 from benchmarks.support import processes
+from benchmarks.support.releases import job_command
 from tocsin.stream.apps.demo.workload import Workload
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.broker import Broker
@@ -29,6 +29,9 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, SUBSCRIPTIONS_PAUSE_MS
 
 TOP = 10
+EVENT_SECONDS = 66e-6
+"""The measured CPU time in which the JVM and a worker read and match a flight with that limit."""
+
 EVENTS_PER_PARTITION = 4_000
 """In a large micro-batch. A core matches about so many in the time of one."""
 
@@ -168,20 +171,21 @@ def metered_job(workload: Workload, layout: Layout, events: int, release: Path |
         "job.max_events_per_batch": 2 * events * layout.partitions,
         "job.metrics_interval_seconds": 5,
     }
+    further = [f"{name}={value}" for name, value in settings.items()]
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as folder, Broker() as broker:
         job = BenchJob(
             broker.bootstrap_servers,
             Path(folder),
-            *(f"{name}={value}" for name, value in settings.items()),
+            *further,
             patience=loading_seconds(len(workload.subscriptions)),
             release=release,
-            command=_command,
+            command=partial(wrapped_command, "benchmarks.scaling.named_threads", further),
         )
         job.subscribe(workload.subscriptions)
         with job, Meter(job.pid) as meter, clients.BrokerMetadata(job.settings) as ends:
             yield MeteredJob(job, meter, ends, workload.bodies)
 
 
-def _command(settings: Settings, folder: Path) -> list[str]:
-    module = "benchmarks.scaling.named_threads"
-    return [sys.executable, "-P", "-m", module, "--config", str(folder / "tocsin.toml"), "run"]
+def wrapped_command(module: str, further: Sequence[str], settings: Settings, folder: Path) -> list[str]:
+    """Return the command that runs the job of any release through a module that wraps ``tocsin``."""
+    return [*job_command(settings, folder, module), *(f"--set={one}" for one in further)]

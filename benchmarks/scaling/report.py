@@ -9,7 +9,7 @@ from typing import Literal
 import msgspec
 import numpy as np
 
-from benchmarks.scaling.job import EVENTS_PER_PARTITION, TOP, Layout
+from benchmarks.scaling.job import EVENT_SECONDS, EVENTS_PER_PARTITION, TOP, Layout
 from benchmarks.scaling.meter import ALERTS, JVM, MERGES, PARTS, PYTHON, Seconds
 from benchmarks.support.samples import format_rounded
 from benchmarks.support.tables import format_figures, format_table
@@ -19,7 +19,7 @@ from tocsin.stream.queries.batch_size import MIN_EVENTS, next_limit
 CORES = (16, 64, 256)
 
 NOISE_SECONDS = 0.05
-"""A micro-batch's time varies by about this much. A ceiling assumes that its notifications have cost no less."""
+"""A micro-batch's time varies by about this much. A smaller cost of its notifications gives no ceiling."""
 
 Item = Literal[
     "micro-batch",
@@ -30,6 +30,9 @@ Item = Literal[
     "subscription of a first load",
     "rebuilt subscription",
 ]
+
+Ceiling = tuple[float, str]
+"""A rate, and its largest cost."""
 
 _IN_TURN = [PYTHON, JVM, ALERTS]
 """The parts whose times are added up. Merges run beside them, and writing counts takes at most 3 % of a core."""
@@ -59,11 +62,14 @@ class Scaling(msgspec.Struct, frozen=True):
         """Return the cost of an item in the job whose number of partitions is nearest."""
         costs = self.find(item, commit, has_shards)
         cost = min(costs, key=lambda one: abs(one.layout.partitions - partitions))
-        seconds = np.maximum(cost.seconds, 0)  # a difference of two noisy times can be negative
-        if item == "notification":
-            noise = NOISE_SECONDS / (TOP * EVENTS_PER_PARTITION * cost.layout.partitions)
-            seconds[PYTHON] += max(0, noise - seconds[_IN_TURN].sum())
-        return seconds
+        return np.maximum(cost.seconds, 0)  # a difference of two noisy times can be negative
+
+    def is_above_noise(self, commit: str, has_shards: bool) -> bool:
+        """Return whether the notifications had a measurable cost in every job of this kind."""
+        return all(
+            np.array(cost.seconds)[_IN_TURN].sum() * TOP * EVENTS_PER_PARTITION * cost.layout.partitions > NOISE_SECONDS
+            for cost in self.find("notification", commit, has_shards)
+        )
 
     def fit_batches(self, has_shards: bool = False) -> tuple[Seconds, Seconds]:
         """Return the fixed cost of a micro-batch, and the cost of each of its partitions."""
@@ -106,7 +112,7 @@ def format_costs(scaling: Scaling) -> str:
 def format_ceilings(scaling: Scaling) -> str:
     """Return the extrapolated rates as a Markdown table, with the largest cost at each."""
     shards = scaling.find("micro-batch", has_shards=True)[0].layout.shards
-    rows: dict[str, list[tuple[float, str]]] = {
+    rows: dict[str, list[Ceiling | None]] = {
         f"Events/s, top {TOP}, `driver`": [event_ceiling(scaling, Layout(cores, "driver")) for cores in CORES],
         f"Events/s, top {TOP}, `tasks` or `auto`": [event_ceiling(scaling, Layout(cores)) for cores in CORES],
         f"The same with {shards} shards": [
@@ -117,24 +123,27 @@ def format_ceilings(scaling: Scaling) -> str:
         "Subscriptions/s, first load": [_ceiling(scaling.nearest("subscription of a first load", n)) for n in CORES],
         "Replacements/s": [_ceiling(scaling.nearest("replaced subscription", cores)) for cores in CORES],
     }
-    lines = [[name, *(f"{_round(rate)} ({cause})" for rate, cause in cells)] for name, cells in rows.items()]
+    lines = [[name, *map(_format_ceiling, cells)] for name, cells in rows.items()]
     table = format_table(["Ceiling, **extrapolated**", *(f"{cores} cores" for cores in CORES)], lines)
     return f"{table}\nThe costs were measured on {scaling.machine}.\n"
 
 
-def event_ceiling(scaling: Scaling, layout: Layout) -> tuple[float, str]:
-    """Return the rate of a backlog if the executors took no time, and its largest cost."""
+def event_ceiling(scaling: Scaling, layout: Layout) -> Ceiling | None:
+    """Return the rate that the driver or the cores allow a backlog, or None if the driver's cost is unknown."""
     has_shards = layout.shards > 1
+    if not scaling.is_above_noise(layout.commit, has_shards):
+        return None
     fixed, partition = (seconds[_IN_TURN].sum() for seconds in scaling.fit_batches(has_shards))
     event = TOP * scaling.nearest("notification", layout.partitions, layout.commit, has_shards)[_IN_TURN].sum()
     tasks, events = layout.partitions * (layout.shards + has_shards), MIN_EVENTS
     fixed += partition * layout.partitions
     for _ in range(100):  # the job's limit on a micro-batch settles
         events = next_limit(events, fixed + events * event, tasks)
-    return events / (fixed + events * event), "partitions" if fixed > events * event else "notifications"
+    of_driver = events / (fixed + events * event), "partitions" if fixed > events * event else "notifications"
+    return min(of_driver, (layout.partitions * layout.shards / EVENT_SECONDS, "the cores"))
 
 
-def _ceiling(seconds: Seconds) -> tuple[float, str]:
+def _ceiling(seconds: Seconds) -> Ceiling:
     return 1 / max(seconds[_IN_TURN].sum(), seconds[MERGES]), PARTS[_largest_part(seconds)]
 
 
@@ -142,8 +151,11 @@ def _largest_part(seconds: Seconds) -> int:
     return MERGES if seconds[MERGES] > seconds[_IN_TURN].sum() else max(_IN_TURN, key=seconds.__getitem__)
 
 
-def _round(rate: float) -> str:
-    return format_rounded(float(f"{rate:.2g}"))
+def _format_ceiling(ceiling: Ceiling | None) -> str:
+    if ceiling is None:
+        return "cost too small to measure"
+    rate, cause = ceiling
+    return f"{format_rounded(float(f'{rate:.2g}'))} ({cause})"
 
 
 def _describe(layout: Layout) -> str:

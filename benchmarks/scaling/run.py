@@ -3,7 +3,7 @@
 Real jobs with 4, 16 and 64 partitions get one kind of work at a time: the demo's flights (seed 2013) in small and large
 micro-batches, an import of the keyword subscriptions of `benchmarks.scale`, the same ids again, and alerts for new
 keys. One further job commits in the driver, and one has shards. `benchmarks.scale.driver_cost` then measures a first
-load, whose segments are not merged, and a start on a new disk.
+load, whose segments are not merged, and a start on a new disk. `benchmarks.scaling.backlogs` simulates 16 cores.
 
 Command: ``python -m benchmarks.scaling [--release 0.6.0] [--scale 0.1]``
 """
@@ -19,11 +19,10 @@ from rich.console import Console
 
 from benchmarks.harness.flights import flights
 from benchmarks.scale import driver_cost
+from benchmarks.scaling.backlogs import find_sources
 from benchmarks.scaling.job import EVENTS_PER_PARTITION, Layout, metered_job
 from benchmarks.scaling.report import Cost, Item, Scaling, format_ceilings, format_costs
 from benchmarks.support import command
-from benchmarks.support.contender_process import PRESENT_SOURCE
-from benchmarks.support.releases import RELEASES, check_out
 from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write_json
 from benchmarks.support.timing import processor
 from tocsin.stream.apps.demo.workload import Workload
@@ -46,9 +45,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     if options.scale != 1 and VARIABLE not in os.environ:
         parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
     require_folder()
-    sources = {"present": PRESENT_SOURCE}
-    if (release := options.release) is not None:
-        sources[release] = Path(release) if Path(release).is_dir() else check_out(RELEASES.get(release, release))
+    sources = find_sources(options.release)
     measured = measure(list(sources.values()), options.scale, Console())
     write_json(FILE, measured[0])
     for name, scaling in zip(sources, measured, strict=True):

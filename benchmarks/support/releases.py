@@ -61,7 +61,7 @@ def check_out(commit: str) -> Path:
     return folder
 
 
-def job_command(settings: Settings, folder: Path) -> list[str]:
+def job_command(settings: Settings, folder: Path, module: str = "stream.cli") -> list[str]:
     """Return the command that runs a release's job, given that its checkout is on ``PYTHONPATH``.
 
     It passes only the `SHARED_SETTINGS`, because a release rejects the settings that were added later.
@@ -70,4 +70,4 @@ def job_command(settings: Settings, folder: Path) -> list[str]:
     empty.touch()
     values = {name: attrgetter(name)(settings) for name in SHARED_SETTINGS}
     options = [f"--set={name}={value}" for name, value in values.items() if value is not None]
-    return [sys.executable, "-P", "-m", "stream.cli", "--config", str(empty), "run", *options]
+    return [sys.executable, "-P", "-m", module, "--config", str(empty), "run", *options]

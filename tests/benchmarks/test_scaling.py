@@ -25,6 +25,11 @@ def test_the_ceiling_is_the_rate_of_the_micro_batch_that_the_job_settles_on():
     assert (rate, cause) == (pytest.approx((6.4 - 5.22) / 1e-5 / 6.4, rel=0.01), "partitions")
 
 
+def test_no_ceiling_exceeds_its_cores_or_rests_on_noise():
+    assert event_ceiling(scaling_with(0.005, 1e-7), Layout(16)) == (pytest.approx(242_000, rel=0.01), "the cores")
+    assert event_ceiling(scaling_with(0.005, 1e-8), Layout(16)) is None
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 def test_the_time_of_the_alert_stage_is_not_the_drivers():
     program = """
