@@ -13,6 +13,9 @@ from tocsin.stream.queries.pass_cost import SMALL_EVENTS, TASK_SECONDS
 PIECES_PER_CORE = (0.75, 1, 1.5, 2, 3)
 """The candidates. The best one leaves few cores idle during the last wave of tasks."""
 
+TOLERANCE = 1.1
+"""Among candidates whose times are this close, the one with the fewest readers wins."""
+
 MARGIN = 1.02
 """Without it, a partition whose share grows a little would get another piece, and the pass another wave."""
 
@@ -37,8 +40,10 @@ def choose_piece_size(load: BatchLoad, events: int, needs_shuffle: bool) -> int 
 
     own_cores = load.cores * largest / sum(sizes)
     counts = [max(2, int(own_cores * factor)) for factor in PIECES_PER_CORE]
-    best = min((max(SMALL_EVENTS, math.ceil(MARGIN * largest / count)) for count in counts), key=predict)
-    seconds = predict(best)
+    candidates = {max(SMALL_EVENTS, math.ceil(MARGIN * largest / count)) for count in counts}
+    times = {size: predict(size) for size in candidates}
+    best = max(size for size in times if times[size] <= TOLERANCE * min(times.values()))
+    seconds = times[best]
     if needs_shuffle:
         seconds += SHUFFLE_SECONDS + SHUFFLE_SHARE * seconds + TASK_SECONDS * len(sizes) / load.cores
     if predict(largest) - seconds < MIN_GAIN * load.seconds * growth:
