@@ -115,6 +115,8 @@ class Outcome(msgspec.Struct):
         The destinations whose leaders the driver must wait for.
     past_retention
         Its number of records that were older than their destination's retention, by destination.
+    producing
+        The part of ``seconds`` in which it did not wait for Kafka.
     """
 
     slot: int
@@ -128,6 +130,7 @@ class Outcome(msgspec.Struct):
     blamed: dict[str, str] = {}
     unavailable: list[str] = []
     past_retention: dict[str, int] = {}
+    producing: float = 0.0
 
 
 @dataclass
@@ -320,6 +323,7 @@ class PartitionOutput:
     def _commit_part(self, offset: int) -> None:
         self._write()
         began, part, budget = time.monotonic(), self._part, self._budget
+        self.outcome.producing += max(0.0, part.seconds - self._writer.waited)
         if part.size > OVERLAP_BYTES or budget.recent_cause:
             self._writer.flush()
         failpoints.reach("task.produced")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -21,10 +22,14 @@ class TaskReport(msgspec.Struct):
 
     Attributes
     ----------
+    host, daemon
+        Identify its executor. The second is the process from which the executor's workers fork.
     slot, first, last
         The partition and the offset of its first record, and the offset of its last.
     reading, matching
         The seconds that it waited for its input, and those that it needed for its rows. Committing is in neither.
+    record_bytes
+        The mean size of a record, in the Arrow batch where that was highest.
     """
 
     host: str = ""
@@ -34,13 +39,15 @@ class TaskReport(msgspec.Struct):
     records: int = 0
     reading: float = 0.0
     matching: float = 0.0
+    record_bytes: int = 0
+    daemon: int = 0
 
 
 class MeteredInput(Iterator[pa.RecordBatch]):
     """A task's Kafka records. Its ``report`` covers those that have been read."""
 
     def __init__(self, topics: SourceTopics, batches: Batches) -> None:
-        self.report = TaskReport(socket.gethostname())
+        self.report = TaskReport(socket.gethostname(), daemon=os.getppid())
         self._topics = topics
         self._batches = batches
 
@@ -57,6 +64,7 @@ class MeteredInput(Iterator[pa.RecordBatch]):
                 report.first = batch.column("offset")[0].as_py()
             report.last = batch.column("offset")[-1].as_py()
             report.records += batch.num_rows
+            report.record_bytes = max(report.record_bytes, batch.nbytes // batch.num_rows)
         return batch
 
     def run(self, function: WorkerFunction, finish: Finish | None = None) -> Batches:

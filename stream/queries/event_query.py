@@ -142,7 +142,7 @@ class EventBatches(QueryBatches):
     def _adapt_to(self, load: BatchLoad, committed: CommitResult) -> None:
         """Split the next micro-batch if that helps, and otherwise say what would."""
         self.splitter.observe(load, self.size.limit, 0 if self.tasks is None else self.tasks.event_bytes)
-        self._idle_advice.observe(load)
+        self._idle_advice.observe(load, self.splitter.is_attached)
         if self.tasks is None:
             self._advice.observe(load.is_backlog, committed.seconds, load.seconds)
 

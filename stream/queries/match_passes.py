@@ -11,16 +11,19 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.base.common.offsets import Offsets
+from tocsin.stream.base.common.offsets import Offsets, SourceTopics
+from tocsin.stream.commit.checkpoint import batch_start_offsets
 from tocsin.stream.commit.piece_rows import require_order
 from tocsin.stream.commit.task_report import reports_of
 from tocsin.stream.commit.task_rows import Finish
 from tocsin.stream.kafka.formats import spool
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.errors import root_cause
+from tocsin.stream.queries.kafka_source import read_whole_ranges
 from tocsin.stream.queries.parallelism.splitter import RangeSplitter
 from tocsin.stream.queries.pass_planner import PassPlanner
 from tocsin.stream.queries.worker_pass import Rows, run_passes
+from tocsin.stream.spark.connector import source_options
 from tocsin.stream.workers.matcher import MatchTask
 
 if TYPE_CHECKING:
@@ -86,7 +89,12 @@ class MatchPasses:
                 "partition, and splitting none for an hour; if this recurs, set job.split_partitions = false"
             )
             self.splitter.pause()
-            yield from replace(self, frame=self._reread(), pieces=0)._run(planner, finish)
+            yield from replace(self, frame=self._read_whole(), pieces=0)._run(planner, finish)
+
+    def _read_whole(self) -> DataFrame:
+        start = batch_start_offsets(self.query.checkpoint, self.batch, self.task.topic)
+        options = source_options(self.query.reread.settings)
+        return read_whole_ranges(self.frame.sparkSession, options, SourceTopics.of(self.task.topic), start, self.end)
 
     def _reread(self) -> DataFrame:
         return self.query.reread.frame(self.frame.sparkSession, self.batch, self.end)

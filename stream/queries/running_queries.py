@@ -17,6 +17,8 @@ from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.queries.batch_callback import BatchCallback
 from tocsin.stream.queries.batches import BatchFunction
 from tocsin.stream.queries.errors import find_spark_error, query_error
+from tocsin.stream.queries.kafka_source import COLUMNS
+from tocsin.stream.queries.kafka_source import HEADERS as HEADERS
 from tocsin.stream.queries.query_plans import QueryPlan
 from tocsin.stream.spark.gateway import NOTICE_SECONDS, suppress_if_spark_ended
 from tocsin.stream.spark.session import checkpoint_location
@@ -24,9 +26,6 @@ from tocsin.stream.spark.session import checkpoint_location
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
     from pyspark.sql.streaming.query import StreamingQuery
-
-HEADERS = "to_json(headers) AS headers"
-"""Spark measures its Arrow batch after every row. With a nested column, that takes most of the JVM's time."""
 
 ARROW_RECORDS = "spark.sql.execution.arrow.maxRecordsPerBatch"
 
@@ -97,7 +96,7 @@ def start_query(
         .option("maxOffsetsPerTrigger", plan.limit)
         .option("includeHeaders", True)
         .load()
-        .selectExpr("key", "value", "partition", "offset", "unix_millis(timestamp) AS millis", HEADERS, "topic")
+        .selectExpr(*COLUMNS)
     )
     writer = frame.writeStream.queryName(plan.topic).option("checkpointLocation", checkpoint_location(plan.checkpoint))
     if plan.available_now:
@@ -176,7 +175,7 @@ class RunningQueries:
         if plan.size is not None:
             plan.size.attach(query)
         if plan.splitter is not None:
-            plan.splitter.attach(query, self._spark)
+            plan.splitter.attach(query, self._spark, options)
 
     def has_finished(self) -> bool:
         """Return whether a query with ``available_now`` has handled all its records."""

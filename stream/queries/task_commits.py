@@ -220,9 +220,9 @@ class TaskCommits:
 
 
 def writing_seconds(results: Rows) -> dict[int, float]:
-    """Return the time that each partition's last task has spent on its commits, by slot."""
+    """Return the time that each partition's last task has spent on producing records, by slot."""
     outcomes = map(_outcome_decoder.decode, rows.values_of(results, Kind.OUTCOME))
-    return {outcome.slot: outcome.seconds for outcome in outcomes}
+    return {outcome.slot: outcome.producing for outcome in outcomes}
 
 
 keep_names(__name__, "Match")

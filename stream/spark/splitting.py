@@ -58,6 +58,16 @@ def set_piece_size(query: StreamingQuery, offsets: int | None) -> bool:
     return False
 
 
+def heap_bytes(spark: SparkSession) -> int:
+    """Return the total heap of the present executors, or 0 if it is unknown."""
+    with optional_hook(_NO_SPLITS):
+        context = scala_context(spark)
+        if context.isLocal():
+            return int(connect_gateway().jvm.Runtime.getRuntime().maxMemory())
+        return int(context.getExecutorIds().size() * context.executorMemory() * 2**20)
+    return 0
+
+
 def count_cores(spark: SparkSession) -> int:
     """Return the number of tasks that the present executors can run at once."""
     with optional_hook("the job takes spark.default.parallelism for its number of cores"):

@@ -1,4 +1,7 @@
-"""A job that splits its partitions writes the records of one that does not, in the same order."""
+"""A job that splits its partitions writes the records of one that does not, in the same order.
+
+The jobs here are embedded in the tests' Spark. `tests.faults` splits under ``tocsin run``.
+"""
 
 import json
 import signal
@@ -224,6 +227,7 @@ def test_some_jobs_never_split(broker, spark, tmp_path, monkeypatch, cause):
 
 def test_a_spark_that_would_keep_the_leftovers_does_not_split(spark, monkeypatch):
     assert splitting.count_cores(spark) == 2
+    assert 2**29 < splitting.heap_bytes(spark) <= 2**30
     monkeypatch.setattr(shims, "installed_version", lambda: (4, 0))
     assert [splitting.is_cleaned_up(spark, has_shuffles) for has_shuffles in (False, True)] == [True, False]
     monkeypatch.setitem(splitting.FETCH_CACHE, "spark.not.set.by.the.host", "5s")

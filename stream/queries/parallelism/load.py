@@ -20,7 +20,7 @@ class BatchLoad:
     tasks
         The reports of the tasks that matched them.
     writing
-        The seconds that each partition's task spent on its commits. Empty if the driver committed.
+        The seconds that each partition's task produced records, without its waits. Empty if the driver committed.
     seconds, cores
         The time of matching and committing, and the number of tasks that can run at once.
     is_backlog
@@ -41,14 +41,14 @@ class BatchLoad:
 
     @property
     def busy_seconds(self) -> float:
-        """The time for which the average core matched or committed."""
+        """The time for which the average core matched events or produced records."""
         return (self.matching + sum(self.writing.values())) / self.cores
 
     @property
     def excess_reading(self) -> float:
-        """The seconds by which the average task waited longer for its input than it matched, or 0."""
-        reading = sum(task.reading for task in self.tasks)
-        return max(0.0, reading - self.matching) / max(len(self.tasks), 1)
+        """The seconds by which the average record's task waited longer for its input than it matched, or 0."""
+        excess = sum(task.records * (task.reading - task.matching) for task in self.tasks)
+        return excess / sum(task.records for task in self.tasks) if excess > 0 else 0.0
 
 
 def estimate_shard_reports(counts: Counts, sizes: Offsets, shards: int) -> list[TaskReport]:

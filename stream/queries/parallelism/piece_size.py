@@ -19,6 +19,9 @@ TOLERANCE = 1.1
 MARGIN = 1.02
 """Without it, a partition whose share grows a little would get another piece, and the pass another wave."""
 
+SMALL_SECONDS = 1.0
+"""A range of up to `SMALL_EVENTS` stays whole, unless its events take longer than this."""
+
 MIN_GAIN = 0.1
 """The share of a micro-batch's time that splitting must be expected to save."""
 
@@ -30,17 +33,20 @@ SHUFFLE_SHARE = 0.1
 """The fixed time of a second stage, and what the shuffle adds to the time of matching."""
 
 
-def choose_piece_size(load: BatchLoad, events: int, needs_shuffle: bool) -> int | None:
+def choose_piece_size(load: BatchLoad, events: int, needs_shuffle: bool, most_pieces: int) -> int | None:
     """Return the most offsets in a piece for a similar micro-batch of so many events, or None if it is best whole."""
     measured = sum(load.sizes.values())
     growth = events / measured
     sizes = sorted(math.ceil(size * growth) for size in load.sizes.values())  # Spark may start the largest last
     largest = max(sizes)
-    predict = partial(_predict_seconds, sizes, load.cores, load.matching / measured)
+    event_seconds = max(load.matching / measured, 1e-9)
+    predict = partial(_predict_seconds, sizes, load.cores, event_seconds)
+    smallest = min(SMALL_EVENTS, math.ceil(SMALL_SECONDS / event_seconds))
+    smallest = _grow_to_fit(smallest, sizes, most_pieces)
 
     own_cores = load.cores * largest / sum(sizes)
     counts = [max(2, int(own_cores * factor)) for factor in PIECES_PER_CORE]
-    candidates = {max(SMALL_EVENTS, math.ceil(MARGIN * largest / count)) for count in counts}
+    candidates = {max(smallest, math.ceil(MARGIN * largest / count)) for count in counts}
     times = {size: predict(size) for size in candidates}
     best = max(size for size in times if times[size] <= TOLERANCE * min(times.values()))
     seconds = times[best]
@@ -49,14 +55,18 @@ def choose_piece_size(load: BatchLoad, events: int, needs_shuffle: bool) -> int 
     if predict(largest) - seconds < MIN_GAIN * load.seconds * growth:
         return None
     # A fetch quota lets a burst pass. So the readers at most double, and it shows before they starve each other.
-    while count_pieces(sizes, best) > 2 * max(len(load.tasks), len(sizes)):
-        best = math.ceil(MARGIN * best)
-    return best
+    return _grow_to_fit(best, sizes, 2 * max(len(load.tasks), len(sizes)))
 
 
 def count_pieces(sizes: Iterable[int], piece_size: int) -> int:
     """Return the number of tasks that Spark makes of offset ranges with these sizes."""
     return sum(math.ceil(size / piece_size) for size in sizes)
+
+
+def _grow_to_fit(piece_size: int, sizes: list[int], most_pieces: int) -> int:
+    while count_pieces(sizes, piece_size) > max(most_pieces, len(sizes)):
+        piece_size = math.ceil(MARGIN * piece_size)
+    return piece_size
 
 
 def _predict_seconds(sizes: list[int], cores: int, event_seconds: float, piece_size: int) -> float:

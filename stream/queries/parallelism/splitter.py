@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.queries.parallelism.load import BatchLoad
 from tocsin.stream.queries.parallelism.piece_size import choose_piece_size, count_pieces
-from tocsin.stream.spark.splitting import is_cleaned_up, set_piece_size
+from tocsin.stream.spark.splitting import heap_bytes, is_cleaned_up, set_piece_size
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -22,6 +24,15 @@ FAILURE_PAUSE_SECONDS = 3_600.0
 
 MAX_SHUFFLE_BYTES = 250_000_000
 """The most expected output for each core that is shuffled. Otherwise tasks that commit need no disk at all."""
+
+POLL_RECORDS = 500
+"""Kafka's default for ``max.poll.records``."""
+
+HEAP_PER_POLL = 10
+"""A piece needs a heap of this many times its decompressed poll. Spark copies that, and keeps it for some seconds."""
+
+SIZE_MEMORY = 0.999
+"""Large records may return, so their size is forgotten only by this factor in each micro-batch."""
 
 
 class RangeSplitter:
@@ -37,12 +48,22 @@ class RangeSplitter:
         self.piece_size: int | None = None
         self._needs_shuffle = needs_shuffle
         self._query: StreamingQuery | None = None
+        self._heap_bytes: Callable[[], int] = lambda: 0
+        self._poll_records = POLL_RECORDS
+        self._record_bytes = 1.0
         self._paused_until = 0.0
 
-    def attach(self, query: StreamingQuery, spark: SparkSession) -> None:
-        """Start to steer a query, unless this Spark would let the leftovers of the pieces pile up."""
+    @property
+    def is_attached(self) -> bool:
+        """Whether the settings of the job and of Spark allow splitting."""
+        return self._query is not None
+
+    def attach(self, query: StreamingQuery, spark: SparkSession, options: dict[str, str]) -> None:
+        """Start to steer a query with these options, unless this Spark would let the leftovers of the pieces pile up."""
         if is_cleaned_up(spark, self._needs_shuffle):
             self._query = query
+            self._heap_bytes = partial(heap_bytes, spark)
+            self._poll_records = int(options.get("kafka.max.poll.records", POLL_RECORDS))
 
     def count_pieces(self, frame: DataFrame, sizes: Offsets) -> int:
         """Return the number of tasks of a frame with these ranges, or 0 if no partition has more than one.
@@ -68,6 +89,7 @@ class RangeSplitter:
         self._paused_until = max(self._paused_until, time.monotonic() + seconds)
 
     def _choose(self, load: BatchLoad, limit: int, event_bytes: float) -> int | None:
+        self._record_bytes = max(1.0, SIZE_MEMORY * self._record_bytes, *(task.record_bytes for task in load.tasks))
         if not load.is_backlog:
             return None
         if load.excess_reading:
@@ -75,4 +97,5 @@ class RangeSplitter:
             return None
         if time.monotonic() < self._paused_until or limit * event_bytes > MAX_SHUFFLE_BYTES * load.cores:
             return None
-        return choose_piece_size(load, limit, self._needs_shuffle)
+        most_pieces = int(self._heap_bytes() / (HEAP_PER_POLL * self._poll_records * self._record_bytes))
+        return choose_piece_size(load, limit, self._needs_shuffle, most_pieces)

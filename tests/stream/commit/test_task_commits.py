@@ -23,6 +23,7 @@ from tocsin.stream.commit.task_rows import TruncatedInput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.formats import packed_rows, rows
 from tocsin.stream.queries import worker_pass
+from tocsin.stream.queries.task_commits import writing_seconds
 from tocsin.stream.state.startup import preparation
 from tocsin.stream.state.startup.preparation import Preparation
 from tocsin.stream.workers.topic_dispatch import match_by_topic, shard_candidates_by_topic
@@ -148,6 +149,12 @@ def test_nothing_is_committed_after_a_piece_with_an_error(job, kind):
     run.batch()
     job.assert_delivered_once()
     assert not errors
+
+
+def test_a_wait_for_the_brokers_is_no_work_of_the_cores(job, at):
+    at("task.offsets-sent", lambda: time.sleep(0.2))
+    summary, result = job.start("tasks").batch()
+    assert 0 < writing_seconds(summary)[0] <= result.seconds - 0.2
 
 
 def test_the_limit_of_auto_counts_pieces(job):

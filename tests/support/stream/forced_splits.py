@@ -26,7 +26,7 @@ def force_splits(folder, patch=setattr, choose=lambda: PIECE_SIZE):
 
         return note_and_plan
 
-    patch(RangeSplitter, "_choose", lambda *_: choose())
+    patch(RangeSplitter, "_choose", lambda splitter, *_: choose() if splitter._heap_bytes() else None)
     for committer in ("driver", "tasks"):
         patch(PassPlanner, f"plan_for_{committer}", noting(committer))
 

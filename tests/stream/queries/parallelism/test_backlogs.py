@@ -35,7 +35,7 @@ def tasks_over_time(sizes, cores, needs_shuffle=False, **times):
     for _ in range(9):
         load = load_of(sizes, cores, size, **times)
         counts.append(len(load.tasks))
-        size = choose_piece_size(load, sum(sizes), needs_shuffle)
+        size = choose_piece_size(load, sum(sizes), needs_shuffle, 1_000)
     return counts
 
 
@@ -61,8 +61,12 @@ def test_the_readers_at_most_double():
     assert tasks_over_time([100_000], 16)[:6] == [1, 2, 4, 8, 16, 16]
 
 
+def test_costly_events_fill_many_cores_in_the_smallest_full_micro_batch():
+    assert 56 <= tasks_over_time([20_000], 64, event_us=5_000)[-1] <= 64
+
+
 def test_nothing_is_split_for_little_gain():
-    assert set(tasks_over_time([2_000], 16, event_us=5_000)) == {1}
+    assert set(tasks_over_time([2_000], 16, event_us=400)) == {1}
     assert set(tasks_over_time([30_000], 16, other_seconds=30)) == {1}
     assert [tasks_over_time([6_000], 2, needs_shuffle)[-1] for needs_shuffle in (False, True)] == [2, 1]
 
@@ -74,8 +78,23 @@ def clock(monkeypatch):
     return clock
 
 
-def splits_after(splitter, event_bytes=0, **changes):
-    return splitter._choose(load_of([30_000], **changes), 30_000, event_bytes) is not None
+def splits_after(splitter, event_bytes=0, record_bytes=300, heap=2**30, sizes=(30_000,), **changes):
+    splitter._heap_bytes = lambda: heap
+    load = load_of(sizes, **changes)
+    load.tasks[0].record_bytes = record_bytes
+    return splitter._choose(load, 30_000, event_bytes) is not None
+
+
+def test_the_polls_of_the_pieces_must_fit_the_heap_even_some_time_after_large_records():
+    splitter = RangeSplitter()
+    assert splits_after(splitter, record_bytes=10_000)
+    assert not splits_after(splitter, record_bytes=200_000)
+    assert not any(splits_after(splitter) for _ in range(100))
+    assert splits_after(splitter, heap=2**34)
+
+
+def test_the_waits_of_quiet_partitions_do_not_keep_a_hot_one_whole():
+    assert splits_after(RangeSplitter(), sizes=[30_000, *[20] * 63], reading=0.04)
 
 
 def test_only_a_backlog_whose_output_fits_on_a_disk_is_split():
@@ -110,18 +129,19 @@ def test_pieces_return_no_more_than_as_many_partitions(partitions, pieces):
     assert plan.inline_bytes == inline_share(8_000_000, max(partitions, pieces))
 
 
-def advice_for(*loads):
+def advice_for(*loads, may_split=True):
     log = []
     advice = IdleAdvice(SourceTopics(("orders", "clicks")), log.append)
     for load in loads:
-        advice.observe(load)
+        advice.observe(load, may_split)
     return log
 
 
-def with_slow_host():
+def with_slow_tasks(slots, daemon=0):
     load = load_of([10_000] * 16, seconds=3.2)
-    for task in load.tasks[1::4]:
-        task.matching *= 5
+    for slot in slots:
+        load.tasks[slot].matching *= 5
+        load.tasks[slot].daemon = daemon
     return load
 
 
@@ -136,7 +156,9 @@ def with_shards(shards):
         (load_of([30_000] * 4, seconds=1.8), "keeps 25% of 16 cores busy, because its events are in only 4 partitions"),
         (load_of(HOT[::-1]), "partition 7 of clicks is hot, with 40% of the events"),
         (load_of(HOT, piece_size=8_000, writing={0: 2.0}, seconds=3.0), "partition 0 of orders is hot"),
-        (with_slow_host(), "the executor on host1 takes 5.0 times as long"),
+        (with_slow_tasks([1, 5, 9, 13]), "an executor on host1 is slow"),
+        (with_slow_tasks([1, 5], daemon=7), "an executor on host1 is slow"),
+        (with_slow_tasks([5], daemon=7), "partition 2 of clicks has costly events, or a slow core on host1"),
         (with_shards(2), "only 2 partitions"),
     ],
 )
@@ -144,6 +166,8 @@ def test_idle_cores_are_explained_once(load, words):
     assert advice_for(*[load] * 4, load_of([10], is_backlog=False), *[load] * 4) == []
     [line] = advice_for(*[load] * 20)
     assert words in line
+    assert "split_partitions" not in line
+    assert "split_partitions" in advice_for(*[load] * 20, may_split=False)[0]
 
 
 @pytest.mark.parametrize(
