@@ -16,6 +16,7 @@
 ##   make fuzz           fuzz the decoders for MINUTES=10
 ##   make fuzz-matching  fuzz the engine, Matcher and the worker, and loading against the oracle for MINUTES=10 each
 ##   make upgrade-test   kill a job of each earlier release mid-batch and resume it on the present code
+##   make release-check  run the checks of a release that have not passed on the present code
 ##
 ## Tests with other software
 ##   make spark-versions run the DataFrame tests and a job with kills on each supported Spark, and on an older broker
@@ -63,7 +64,7 @@ WORKERS ?= 3
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n $(WORKERS) --no-loadscope-reorder -rfEs
 
-.PHONY: help cluster-test demo console setup wheel test test-long test-all test-fast upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
+.PHONY: help release-check cluster-test demo console setup wheel test test-long test-all test-fast upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
 
 help:
 	@sed -En 's/^## ?//p' Makefile
@@ -112,6 +113,9 @@ examples: setup
 
 cluster-test: setup
 	$(BIN)/python -m tests.cluster.run $(ARGS)
+
+release-check: $(VENV)/.has-dev
+	$(BIN)/python -m tests.release.run $(ARGS)
 
 check: $(VENV)/.has-dev
 	$(BIN)/ruff check .
