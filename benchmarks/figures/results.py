@@ -1,4 +1,4 @@
-"""The stored figures of one run, and the machine and code that they describe."""
+"""The stored figures, and the machine and code that they describe."""
 
 from __future__ import annotations
 
@@ -31,9 +31,17 @@ from tocsin.stream.base.jvm.java import java_executable
 
 FILE = RESULTS / "figures.json"
 
+LIBRARY = "library"
+JOB = "job"
+PARTS = {
+    LIBRARY: ("library", "churn"),
+    JOB: ("jobs", "beside_peer", "under_updates", "loads", "alert_rounds", "alert_states", "alert_costs", "dataframes"),
+}
+"""The fields of `Figures` that are measured together."""
+
 
 class Setting(msgspec.Struct, frozen=True):
-    """What all figures of a run share. ``sources`` is a digest of the product's code."""
+    """What all figures of a part share. ``sources`` is a digest of the product's code."""
 
     hardware: str
     software: str
@@ -42,10 +50,9 @@ class Setting(msgspec.Struct, frozen=True):
 
 
 class Figures(msgspec.Struct):
-    """The parts of a run. A part that has not been measured yet is empty."""
+    """The setting of each part, and the results. A result that has not been measured yet is empty."""
 
-    setting: Setting
-    seconds: float = 0
+    settings: dict[str, Setting] = {}
     library: dict[str, list[LibraryRow]] = {}
     churn: list[ChurnRow] = []
     jobs: dict[str, backlog.Row] = {}
@@ -56,6 +63,12 @@ class Figures(msgspec.Struct):
     alert_states: list[StateRow] = []
     alert_costs: dict[str, list[Cost]] = {}
     dataframes: list[FrameRow] = []
+
+    def reset(self, part: str, setting: Setting) -> None:
+        """Drop a part's results, to measure them in another setting."""
+        self.settings[part] = setting
+        for field in PARTS[part]:
+            getattr(self, field).clear()
 
 
 def read_figures(file: Path = FILE) -> Figures:

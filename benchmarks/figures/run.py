@@ -1,10 +1,10 @@
 """Measure every published figure, and write the tables of docs/performance.md and README.md.
 
-The parts are the other benchmarks with fixed options. Results are stored after each step, and ``--resume`` continues an
+The steps are the other benchmarks with fixed options. Results are stored after each step, and ``--resume`` continues an
 interrupted run if the machine and the product's code are the same. A trial with ``--scale`` or ``BENCH_RESULTS`` prints
-its tables and leaves the pages alone.
+its tables and leaves the pages alone. With ``--only``, the other part keeps its figures, release and machine.
 
-Command: ``python -m benchmarks.figures [--resume | --report] [--scale 0.01]``
+Command: ``python -m benchmarks.figures [--only job] [--resume | --report] [--scale 0.01]``
 """
 
 from __future__ import annotations
@@ -12,7 +12,8 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator, Sequence
-from functools import cache
+from functools import cache, partial
+from pathlib import Path
 
 import psutil
 from rich.console import Console
@@ -27,9 +28,10 @@ from benchmarks.churn.peers import PEERS
 from benchmarks.dataframes.run import measure_sizes
 from benchmarks.figures.chart import draw_chart
 from benchmarks.figures.pages import PAGES, fill_page
-from benchmarks.figures.results import FILE, Figures, describe_setting, read_figures
+from benchmarks.figures.results import FILE, JOB, LIBRARY, PARTS, Figures, Setting, describe_setting, read_figures
 from benchmarks.figures.tables import JOBS, LIMITED_WAIT, LOADED, ONE_SUBSCRIBER, THREADED, WORKLOADS, format_sections
 from benchmarks.harness.flights import flights
+from benchmarks.scaling import backlogs
 from benchmarks.scaling import run as scaling
 from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support import command
@@ -57,13 +59,14 @@ def main(argv: Sequence[str] | None = None) -> None:
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--resume", action="store_true", help="continue an interrupted run")
     choice.add_argument("--report", action="store_true", help="write the pages from the stored figures")
+    parser.add_argument("--only", choices=PARTS, help="measure this part, and keep the figures of the other")
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for all sizes, for a trial")
     options = parser.parse_args(argv)
     if options.scale != 1 and VARIABLE not in os.environ:
         parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
     require_folder()
-    figures = read_figures() if options.report else _measure(options.scale, options.resume)
-    sections = format_sections(figures) | format_scaling(read_scaling(scaling.FILE))
+    figures = read_figures() if options.report else _measure(options.scale, options.only, options.resume)
+    sections = format_sections(figures) | format_scaling(read_scaling(_find_stored(scaling.FILE)))
     draw_chart(figures, RESULTS / "peers.png")
     if VARIABLE in os.environ:
         print(*sections.values(), sep="\n")
@@ -73,30 +76,53 @@ def main(argv: Sequence[str] | None = None) -> None:
         print(f"wrote the tables of {page}")
 
 
-def _measure(scale: float, resume: bool) -> Figures:
-    setting, console = describe_setting(scale), Console()
-    figures = read_figures() if resume else Figures(setting)
-    if figures.setting != setting:
-        raise TocsinError("the stored figures are for another machine, scale or code; run again without --resume")
+def prepare_figures(setting: Setting, parts: Sequence[str], resume: bool) -> Figures:
+    """Return the figures that a run of these parts adds to."""
+    if resume:
+        figures = read_figures(FILE)
+        for part in parts:
+            if figures.settings.get(part) != setting:
+                raise TocsinError(
+                    f"the {part}'s stored figures are for another machine, scale or code; "
+                    "repeat the interrupted run's --only, or run again without --resume"
+                )
+        return figures
+    figures = Figures() if len(parts) == len(PARTS) else read_figures(_find_stored(FILE))
+    for part in parts:
+        figures.reset(part, setting)
+    return figures
+
+
+def _find_stored(file: Path) -> Path:
+    """Return the file, or the published one if a trial's folder lacks it."""
+    return file if file.exists() else ROOT / "benchmarks" / "results" / file.name
+
+
+def _measure(scale: float, only: str | None, resume: bool) -> Figures:
+    parts = [only] if only else list(PARTS)
+    figures = prepare_figures(describe_setting(scale), parts, resume)
     if VARIABLE not in os.environ and (busy := psutil.cpu_percent(3)) > BUSY_PERCENT:
         raise TocsinError(
             f"the processors are {busy:.0f} % busy; stop other work, or set {VARIABLE}=FOLDER for a trial"
         )
-    began = time.monotonic() - figures.seconds
-    for step in _run_steps(figures, console):
-        figures.seconds = time.monotonic() - began
-        write_json(FILE, figures)
-        console.rule(f"{step}: done at minute {figures.seconds / 60:.1f}")
+    console = Console()
+    steps = {LIBRARY: _measure_library(figures), JOB: _measure_job(figures, console)}
+    began = time.monotonic()
+    for part in parts:
+        for step in steps[part]:
+            write_json(FILE, figures)
+            console.rule(f"{step}: done at minute {(time.monotonic() - began) / 60:.1f}")
     return figures
 
 
-def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
-    """Add each missing result to the figures, and yield its name."""
-    scale = figures.setting.scale
+def _scale_size(scale: float, size: int) -> int:
+    return max(round(size * scale), 1)
 
-    def scaled(size: int) -> int:
-        return max(round(size * scale), 1)
 
+def _measure_library(figures: Figures) -> Iterator[str]:
+    """Add each missing result of the library to the figures, and yield its name."""
+    scale = figures.settings[LIBRARY].scale
+    scaled = partial(_scale_size, scale)
     for name in (*WORKLOADS, ONE_SUBSCRIBER):
         if name not in figures.library:
             loads = ROUNDS if name in LOADED else 0
@@ -106,6 +132,12 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
     for kind in list(PEERS)[len(figures.churn) :]:
         figures.churn.append(churn.measure("update", kind, scaled(10_000), ROUNDS, release=None, peers=True))
         yield f"updates of the kind {kind!r}"
+
+
+def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
+    """Add each missing result of the job to the figures, and yield its name. Those with their own files always run."""
+    scale = figures.settings[JOB].scale
+    scaled = partial(_scale_size, scale)
     workload = cache(lambda: flights(scaled(100_000), console))
     for name, (contender, top) in JOBS.items():
         if name not in figures.jobs:
@@ -133,6 +165,10 @@ def _run_steps(figures: Figures, console: Console) -> Iterator[str]:
     if not figures.dataframes:
         figures.dataframes = list(measure_sizes([scaled(1_000)] * ROUNDS, scaled(5_000), ["default"]))
         yield "DataFrames"
+    if scale == 1:  # the simulation has no smaller size
+        sources = backlogs.find_sources(None)
+        write_json(backlogs.FILE, {commit: backlogs.simulate(commit, sources, console) for commit in backlogs.COMMITS})
+        yield "simulated backlogs"
     write_json(scaling.FILE, *scaling.measure([ROOT / "src"], scale, console))
     yield "the serial work"
 
@@ -142,7 +178,7 @@ def _warm_up(scale: float) -> float:
 
 
 def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
-    scale = figures.setting.scale
+    scale = figures.settings[JOB].scale
     for name, events in PEER_BACKLOGS.items():
         if name not in figures.beside_peer:
             seconds = max(8 * scale, 1)

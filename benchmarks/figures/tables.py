@@ -82,9 +82,8 @@ def format_sections(figures: Figures) -> dict[str, str]:
     """Return the Markdown of each generated section, by its name in the pages."""
     if not all(astuple(figures)):
         raise TocsinError("the stored figures are incomplete; continue the run with --resume")
-    setting = figures.setting
     return {
-        "setting": f"* {setting.hardware}\n* {setting.software}\n* The run took {figures.seconds / 60:.0f} minutes.\n",
+        "setting": _settings(figures),
         "library": _library(figures),
         "loading": _loading(figures),
         "updates": _updates(figures),
@@ -114,6 +113,10 @@ def best_times(peer: Row) -> Samples:
 
 def _cell(own: Samples, peers: Iterable[Samples], show: Callable[[Samples], str] = format_spread) -> str:
     return mark_noise(own, peers, show(own))
+
+
+def _settings(figures: Figures) -> str:
+    return "".join(f"* The {part}: {one.software}. {one.hardware}.\n" for part, one in figures.settings.items())
 
 
 def _library(figures: Figures) -> str:

@@ -4,11 +4,11 @@ import pytest
 
 from benchmarks.figures import run
 from benchmarks.figures.pages import PAGES, fill_page
-from benchmarks.figures.results import Figures, read_figures
+from benchmarks.figures.results import JOB, LIBRARY, PARTS, Figures, Setting, read_figures
 from benchmarks.figures.tables import format_sections
 from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support.releases import ROOT
-from benchmarks.support.results import VARIABLE
+from benchmarks.support.results import VARIABLE, write_json
 from benchmarks.support.samples import format_ratio, format_rounded, format_spread, needs_repeat
 from tocsin.schemas.errors import TocsinError
 
@@ -19,17 +19,41 @@ def test_the_pages_have_every_table_of_the_stored_run():
     figures = read_figures(STORED)
     sections = format_sections(figures) | format_scaling(read_scaling(STORED.with_name("scaling.json")))
     pages = [page.read_text(encoding="utf-8") for page in PAGES]
-    assert figures.setting.scale == 1
+    assert [figures.settings[part].scale for part in PARTS] == [1, 1]
     assert [fill_page(page, sections) for page in pages] == pages
     assert [name for name, text in sections.items() if text not in "".join(pages)] == []
 
 
-@pytest.mark.parametrize("part", [name for name in Figures.__struct_fields__ if name not in ("setting", "seconds")])
+@pytest.mark.parametrize("part", Figures.__struct_fields__)
 def test_an_incomplete_run_is_not_published(part):
     figures = read_figures(STORED)
     getattr(figures, part).clear()
     with pytest.raises(TocsinError, match="--resume"):
         format_sections(figures)
+
+
+def test_each_result_belongs_to_one_part():
+    assert sorted(["settings", *PARTS[LIBRARY], *PARTS[JOB]]) == sorted(Figures.__struct_fields__)
+
+
+@pytest.mark.parametrize(("measured", "kept"), [(JOB, LIBRARY), (LIBRARY, JOB)])
+def test_measuring_one_part_keeps_the_figures_and_the_setting_of_the_other(measured, kept, tmp_path, monkeypatch):
+    monkeypatch.setattr(run, "FILE", tmp_path / STORED.name)
+    stored = read_figures(STORED)
+    setting = Setting("96 cores", "Tocsin 9.0.0", "other code", 1)
+    figures = run.prepare_figures(setting, [measured], resume=False)
+    for field in PARTS[measured]:
+        assert not getattr(figures, field)
+        setattr(figures, field, getattr(stored, field))
+    sections = format_sections(figures)
+    assert [name for name, text in format_sections(stored).items() if text != sections[name]] == ["setting"]
+    assert f"The {measured}: Tocsin 9.0.0. 96 cores" in sections["setting"]
+    assert f"The {kept}: {stored.settings[kept].software}" in sections["setting"]
+
+    write_json(run.FILE, figures)
+    assert run.prepare_figures(setting, [measured], resume=True) == figures
+    with pytest.raises(TocsinError, match=f"the {kept}'s stored figures are for another"):
+        run.prepare_figures(setting, list(PARTS), resume=True)
 
 
 def test_a_trial_cannot_replace_the_published_figures(monkeypatch, capsys):
