@@ -136,7 +136,7 @@ def test_listing_a_release_keeps_the_hash(root):
 
 
 @pytest.mark.parametrize(
-    "options", ["-p xdist.plugin -n 1 --max-worker-restart=0", pytest.param("", marks=pytest.mark.exhaustive)]
+    "options", ["", pytest.param("-p xdist.plugin -n 1 --max-worker-restart=0", marks=pytest.mark.exhaustive)]
 )
 def test_the_suite_goes_on_with_the_tests_that_have_not_passed(root, run, monkeypatch, options):
     monkeypatch.setenv("OPTIONS", options)
