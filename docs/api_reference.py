@@ -15,7 +15,7 @@ import tocsin
 HEAD = """\
 # API reference
 
-`make docs` generates this page from the docstrings, which `help(tocsin.Matcher)` shows too. For examples, see
+`make docs` generates this page from the docstrings. For examples of the methods, see `help(tocsin.Matcher)`,
 [The library](python-api.md) and [The client](client.md). A name without a module is in `tocsin`.
 
 The signatures abbreviate these types:
@@ -102,7 +102,8 @@ def _members(class_: type) -> Iterator[str]:
             yield f"#### `{class_.__name__}.{name}`"
             called = f"{class_.__name__}.{name}" if isinstance(member, classmethod) else name
             yield "A property." if isinstance(member, property) else _signature(called, getattr(class_, name))
-            yield from _paragraphs(inspect.getdoc(getattr(class_, name)) or "")
+            docstring = inspect.getdoc(getattr(class_, name)) or ""
+            yield from _paragraphs(docstring.partition("\nExamples\n")[0])  # the guides have the same examples
     if wrappers:
         yield f"#### Other methods of `{class_.__name__}`"
         yield textwrap.fill(f"These take the arguments of `Client`'s: {', '.join(wrappers)}.", WIDTH)

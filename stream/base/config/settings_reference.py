@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import textwrap
 import types
 from functools import reduce
@@ -93,6 +94,7 @@ def settings_markdown() -> str:
         default = "" if leaf.default in (None, {}) else f"`{json.dumps(leaf.default)}`"
         values = describe_type(leaf.type)
         values = defined_elsewhere.get(values, values)
+        values = re.sub(r"at least (\S+), at most", r"\1 to", values)
         lines.append(f"| `{leaf.name}` | {values} | {default} | {leaf.doc.replace('|', '&#124;')} |")
     return "\n".join(lines).strip() + "\n"
 
