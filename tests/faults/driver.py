@@ -15,7 +15,7 @@ from pathlib import Path
 CANCEL, SPECULATE = signal.SIGUSR1, signal.SIGUSR2
 
 USUAL_THRESHOLDS = "SOAK_USUAL_THRESHOLDS"
-"""The environment variable that makes the job write deletion files no more often than in production."""
+"""The environment variable that makes the job write deletion files, and split, only as in production."""
 
 KILLED = "TaskKilled"
 """Spark logs this for an attempt that was cancelled, or that lost to another."""

@@ -144,10 +144,11 @@ class World:
         return sum(one.pairs for one in found), [problem for one in found for problem in one.problems]
 
     def splits(self) -> Counter[str]:
-        """Return the number of split passes in each commit mode that has run and may split."""
+        """Return the number of split passes in each commit mode that has run with forced splits."""
         splits = Counter[str]()
         for job in self._jobs:
-            if job.settings.job.splits and ratification_of(job).batches:
+            is_forced = job.settings.job.splits and driver.USUAL_THRESHOLDS not in job.environment
+            if is_forced and ratification_of(job).batches:
                 splits[job.settings.job.commit] += split_passes(job.folder).total()
         return splits
 

@@ -59,7 +59,7 @@ class RangeSplitter:
         return self._query is not None
 
     def attach(self, query: StreamingQuery, spark: SparkSession, options: dict[str, str]) -> None:
-        """Start to steer a query with these options, unless this Spark would let the leftovers of the pieces pile up."""
+        """Steer a query with these options, unless this Spark would let the leftovers of the pieces pile up."""
         if is_cleaned_up(spark, self._needs_shuffle):
             self._query = query
             self._heap_bytes = partial(heap_bytes, spark)
