@@ -11,7 +11,6 @@ from collections.abc import Sequence
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.primitives.columns.sorted_sets import insert_sorted
 from tocsin.index.segments.manifest import SegmentEntry
 from tocsin.index.segments.segment import SegmentInfo
 from tocsin.index.segments.storage import files
@@ -67,6 +66,13 @@ def read_deletions(
     return ordinals
 
 
+def listed_since(entry: SegmentEntry, earlier: SegmentEntry) -> Ordinals | None:
+    """Return the ordinals that an entry has added to an earlier one's list, or None if it differs in another way."""
+    if not (entry.alive and _extends(entry, earlier)):
+        return None
+    return np.sort(np.frombuffer(entry.recent.removeprefix(earlier.recent), _LISTED))
+
+
 def _extends(entry: SegmentEntry, earlier: SegmentEntry) -> bool:
     return earlier.alive > 0 and entry.dead == earlier.dead and entry.recent.startswith(earlier.recent)
 
@@ -101,7 +107,7 @@ def add_deletions(
     limit = max(MIN_FOLD, math.isqrt(2 * len(dead) * len(new)))
     if extended.alive and _count_listed(extended) <= limit:
         return extended
-    return write_deletions(layout, entry.segment, insert_sorted(dead, new))
+    return write_deletions(layout, entry.segment, union_ordinals(dead, new))
 
 
 def bound_lists(layout: IndexDirectory, entries: Sequence[SegmentEntry]) -> list[SegmentEntry]:
@@ -128,7 +134,7 @@ def _count_listed(entry: SegmentEntry) -> int:
 def union_ordinals(dead: Ordinals, more: npt.NDArray[np.integer]) -> Ordinals:
     """Return the union of ``dead`` and ``more``, which may be unsorted. Return ``dead`` itself if nothing is added."""
     new = _new_ordinals(dead, more)
-    return insert_sorted(dead, new) if len(new) else dead
+    return np.insert(dead, dead.searchsorted(new), new) if len(new) else dead
 
 
 def _new_ordinals(dead: Ordinals, more: npt.NDArray[np.integer]) -> Ordinals:

@@ -9,8 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows
-from tocsin.index.primitives.columns.sorted_sets import find_few_added
-from tocsin.index.segments.deletions import Ordinals
+from tocsin.index.segments.deletions import Ordinals, listed_since
 from tocsin.index.segments.digests import row_digests
 from tocsin.index.segments.manifest import EMPTY, Manifest, SegmentEntry
 from tocsin.index.segments.segment import Segment, StoredSubscriptions
@@ -125,7 +124,7 @@ class IndexContents:
             advance()  # a segment of an earlier format has no stored digest
         else:
             digest = known.digest
-            added = find_few_added(known.deleted, deleted)
+            added = listed_since(entry, known.entry)
             changed = np.setxor1d(known.deleted, deleted, assume_unique=True) if added is None else added
         for ordinals in _chunks(changed, ROWS_AT_ONCE):
             digest ^= int(np.bitwise_xor.reduce(row_digests(segment.rows, ordinals)))

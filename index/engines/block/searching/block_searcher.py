@@ -28,7 +28,6 @@ from tocsin.index.engines.block.translation.kernels import FULL
 from tocsin.index.engines.block.translation.segment_tables import SegmentTables
 from tocsin.index.engines.block.translation.side_indexes.truths import TooManyTruths
 from tocsin.index.engines.block.translation.translator import Translator
-from tocsin.index.primitives.columns.sorted_sets import find_few_added
 from tocsin.index.primitives.jit.addresses import DONE, Call, Pause, Slot
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.search.groups import Ranks, SegmentGroups
@@ -54,15 +53,8 @@ class Deletions:
         """Return the lists in which exactly these ordinals are deleted."""
         known, lists = self.latest
         if skipped is not known:  # a reader passes the same array until its version changes
-            _, lists = self.latest = skipped, prepared(self._update(lists, known, skipped))
+            _, lists = self.latest = skipped, prepared(self._without_deletions.with_deleted(skipped))
         return lists
-
-    def _update(self, lists: OrdinalLists, known: UInt32s | None, skipped: UInt32s | None) -> OrdinalLists:
-        if known is None or skipped is None or (added := find_few_added(known, skipped)) is None:
-            return self._without_deletions.with_deleted(skipped)
-        bits = lists.deleted.copy()  # other threads may be searching the earlier version
-        np.bitwise_or.at(bits, added // 64, 1 << (added % 64).astype(np.uint64))
-        return self._without_deletions._replace(deleted=bits)
 
 
 class OpenSegment(NamedTuple):
