@@ -51,10 +51,12 @@ def find_damage(
     """
     layout = IndexDirectory.of(directory)
     read = _Verifier(layout, told)
+    reported: set[files.Location] = set()
     for version in versions:
-        found = list(read.version(version))
+        found = {error.file: error for error in read.version(version) if error.file not in reported}
         if found and (_has_manifest(layout, version) or not may_go):
-            yield from found
+            reported.update(found)
+            yield from found.values()
 
 
 def _has_manifest(layout: IndexDirectory, version: int) -> bool:
@@ -63,38 +65,34 @@ def _has_manifest(layout: IndexDirectory, version: int) -> bool:
 
 
 class _Verifier:
-    """Verifies the files of several versions, reporting each file once."""
+    """Verifies the files of several versions, reading each segment once."""
 
     def __init__(self, layout: IndexDirectory, told: ProgressCallback) -> None:
         self._layout = layout
         self._progress = told
         self._bytes = 0
-        self._seen: set[str | SegmentEntry] = set()
-        self._damaged_deletions: set[str] = set()
+        self._damage: dict[str | SegmentEntry, list[DamagedFile]] = {}
 
     def version(self, version: int) -> Iterator[DamagedFile]:
-        """Verify the files of a version that have not been verified yet."""
+        """Yield all damage in a version, including what it shares with earlier ones, which may have been collected."""
         try:
             entries = read_manifest(self._layout, version).segments
         except DamagedFile as error:
             yield error
             return
         for entry in entries:
-            if entry.segment.name not in self._seen:
-                yield from self._damage_from(self._read_segment, entry)
+            if entry.segment.name not in self._damage:
+                self._damage[entry.segment.name] = list(self._damage_from(self._read_segment, entry))
                 self._progress(self._bytes)
-            deletions = entry.dead or entry.segment.name  # entries with different lists can share a file
-            if entry not in self._seen and deletions not in self._damaged_deletions:
-                for damage in self._damage_from(self._read_deletions, entry):
-                    self._damaged_deletions.add(deletions)
-                    yield damage
-            self._seen |= {entry.segment.name, entry}
+            if entry not in self._damage:
+                self._damage[entry] = list(self._damage_from(self._read_deletions, entry))
+            yield from self._damage[entry.segment.name] + self._damage[entry]
 
     def _damage_from(self, read: Callable[[SegmentEntry], object], entry: SegmentEntry) -> Iterator[DamagedFile]:
         try:
             read(entry)
         except DamagedFile as error:
-            yield error
+            yield DamagedFile(error.file, error.found, error.wanted)  # a traceback would keep the file open
 
     def _read_segment(self, entry: SegmentEntry) -> None:
         self._bytes += entry.segment.bytes

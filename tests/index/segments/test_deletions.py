@@ -13,10 +13,9 @@ from tests.support.seeds import seeds
 from tocsin import Matcher
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.primitives.columns import sorted_sets
 from tocsin.index.search.reader import IndexReader
 from tocsin.index.segments import deletions
-from tocsin.index.segments.deletions import add_deletions, bound_lists, read_deletions, write_deletions
+from tocsin.index.segments.deletions import add_deletions, bound_lists, listed_since, read_deletions, write_deletions
 from tocsin.index.segments.manifest import SegmentEntry, latest, publish
 from tocsin.index.segments.pins import pin_latest
 from tocsin.index.segments.segment import SegmentInfo
@@ -106,6 +105,23 @@ def test_verification_checks_an_entry_without_a_file(layout):
     assert [error.found for error in find_damage(layout, [1])] == [f"0 deletions of {info.name}"]
 
 
+@pytest.mark.parametrize("folder", ["dead", "segments"])
+@pytest.mark.parametrize("is_collected", [False, True])
+def test_a_damaged_file_is_reported_once_even_if_its_first_version_is_collected(layout, folder, is_collected):
+    def collect_first(_):
+        if is_collected:
+            files.remove(layout.manifest(1))
+
+    writer = IndexWriter(layout)
+    (info,) = written(layout, "abcde")
+    writer.publish([info], [], {}, {info.name: ["a"]})
+    for id_ in "bc":
+        writer.publish([], [id_], {})
+    (path,) = (layout.root / folder).iterdir()
+    path.unlink()
+    assert [error.file for error in find_damage(layout, [1, 2, 3], collect_first, may_go=True)] == [path]
+
+
 def test_a_cache_follows_entries_in_any_order(layout):
     filed = write_deletions(layout, SMALL, np.array([4], np.uint32))
     entries = [SegmentEntry(SMALL, None, len(own), listed(*own)) for own in ([], [2], [2, 1], [3])]
@@ -113,8 +129,12 @@ def test_a_cache_follows_entries_in_any_order(layout):
     cache = SegmentCache(layout)
     for first in entries:
         for second in entries:
-            cache.read_deletions(first)
-            assert cache.read_deletions(second).tolist() == read_deletions(layout, second).tolist()
+            before = cache.read_deletions(first)
+            after = cache.read_deletions(second)
+            assert after.tolist() == read_deletions(layout, second).tolist()
+            if (added := listed_since(second, first)) is not None:
+                assert added.tolist() == np.setxor1d(before, after).tolist()
+    assert listed_since(entries[2], entries[0]).tolist() == [1, 2]
 
 
 def test_a_writer_and_a_reader_open_each_deletion_file_once(layout, monkeypatch):
@@ -150,8 +170,6 @@ def test_deletions_during_a_merge_stay_whether_they_are_listed_or_folded(layout,
 def test_readers_pins_and_saved_matchers_follow_lists_and_folds(layout, tmp_path, monkeypatch, shards, seed):
     monkeypatch.setattr(deletions, "MIN_FOLD", 6)
     monkeypatch.setattr(deletions, "MAX_RECENT", 16)
-    monkeypatch.setattr(sorted_sets, "MIN_LENGTH", 1)  # so that these segments are updated like large ones
-    monkeypatch.setattr(sorted_sets, "VALUES_PER_CHANGE", 1)
     draw = random.Random(seed)
     ids = [f"s{number}" for number in range(300)]
     live = set(ids)
