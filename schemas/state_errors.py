@@ -21,3 +21,7 @@ class NotFoundError(TocsinError):
 
 class ConflictError(TocsinError):
     """Another change of the same subscriptions is in the way, so this one has no effect. It can be tried again."""
+
+
+class DependencyError(TocsinError):
+    """An installed library lacks a private name that a feature needs. The input is not at fault."""

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import random
 import re
-from importlib import import_module
 from typing import Any
 
-_PARSER: Any = import_module("re._parser")  # RE2 does not expose its syntax tree
+from tocsin.schemas.functions.pattern_syntax import parser
 
 MAX_LENGTH = 1000
 
@@ -23,7 +22,7 @@ def pattern_example(pattern: str, chance: random.Random) -> str | None:
     if _READ_DIFFERENTLY.search(pattern):
         return None
     try:
-        tree = _PARSER.parse(_CODE_POINT.sub(lambda code: f"\\U{code[1]:0>8}", pattern).replace("\\z", "$"))
+        tree = parser.parse(_CODE_POINT.sub(lambda code: f"\\U{code[1]:0>8}", pattern).replace("\\z", "$"))
         return _sequence(tree, chance)
     except (re.error, RecursionError, OverflowError):
         return None

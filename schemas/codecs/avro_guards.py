@@ -6,20 +6,15 @@ that matters use its pure Python reader, which raises RecursionError and takes a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from io import BytesIO
 from typing import Any, Final
 
 from fastavro import schemaless_reader
-from fastavro._read_py import read_data
-from fastavro.io.binary_decoder import BinaryDecoder
 
 from tocsin.schemas.codecs.avro_parsing import full_name
-
-_ITEMS_PER_BYTE: Final = 8
-_FREE_ITEMS: Final = 100_000
-"""With `_ITEMS_PER_BYTE`, the limit on a record's array items. The compiled scanner must give up before it."""
+from tocsin.schemas.state_errors import DependencyError
 
 _MAX_VALUES_WITHOUT_BYTES: Final = 1_000
 """Records that hold nothing can double their values with each level of nesting, and no decoder sees them."""
@@ -35,10 +30,12 @@ def choose_reader(schema: Any, named: dict[str, Any]) -> Callable[[BytesIO, bool
     ------
     ValueError
         A type that takes no bytes has too many values.
+    DependencyError
+        The schema needs the pure Python reader, which this fastavro lacks.
     """
     values = _measure_items_without_bytes(schema, named)
     if values or _reaches_itself(schema, named, frozenset(), set()):
-        return partial(_read_guarded, schema, {"writer": named, "reader": {}}, values // _VALUES_PER_ITEM)
+        return partial(_import_guarded_reader(), schema, {"writer": named, "reader": {}}, values // _VALUES_PER_ITEM)
     return partial(_read_compiled, schema)
 
 
@@ -46,28 +43,15 @@ def _read_compiled(schema: Any, stream: BytesIO, names_branches: bool) -> Any:
     return schemaless_reader(stream, schema, None, return_named_type=names_branches)
 
 
-def _read_guarded(schema: Any, named: dict[str, Any], surcharge: int, stream: BytesIO, names_branches: bool) -> Any:
-    return read_data(_CountingDecoder(stream, surcharge), schema, named, None, {"return_named_type": names_branches})
-
-
-class _CountingDecoder(BinaryDecoder):
-    """Raises `ValueError` for more array items than a record of its size plausibly has."""
-
-    def __init__(self, stream: BytesIO, surcharge: int) -> None:
-        super().__init__(stream)  # type: ignore[no-untyped-call]
-        self._limit = _FREE_ITEMS + _ITEMS_PER_BYTE * len(stream.getvalue())
-        self._items = 0
-        self._stream, self._surcharge = stream, surcharge
-
-    def iter_array(self) -> Iterator[None]:
-        for _ in super().iter_array():  # type: ignore[no-untyped-call]
-            self._items += 1
-            if self._items > self._limit:
-                raise ValueError(f"its arrays claim more than {self._limit:,} items")
-            start = self._stream.tell()
-            yield
-            if self._stream.tell() == start:
-                self._items += self._surcharge
+def _import_guarded_reader() -> Callable[..., Any]:
+    try:
+        from tocsin.schemas.codecs.avro_counting import read_guarded
+    except (ImportError, AttributeError, KeyError, TypeError) as error:
+        raise DependencyError(
+            "the installed fastavro cannot safely read a schema that is recursive or has array items without bytes "
+            f"({error}); install an earlier fastavro, or upgrade Tocsin"
+        ) from error
+    return read_guarded
 
 
 def _measure_items_without_bytes(schema: Any, named: dict[str, Any]) -> int:

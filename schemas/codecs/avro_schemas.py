@@ -21,6 +21,7 @@ from tocsin.schemas.codecs.registry.lookup import Registry as Registry
 from tocsin.schemas.codecs.registry.lookup import RegistryUnavailable as RegistryUnavailable
 from tocsin.schemas.codecs.registry.lookup import SchemaCache, SchemaId
 from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.state_errors import DependencyError
 from tocsin.schemas.validation.interruptions import raise_if_interrupted
 
 
@@ -146,6 +147,8 @@ def reader_of(schema: str | dict[str, Any] | list[Any], convert: bool = False) -
     try:
         parsed = load_schema(schema) if isinstance(schema, str) else schema
         return EventReader(normalize_schema(parsed)) if convert else AvroReader(parsed)
+    except DependencyError:
+        raise
     except Exception as error:  # fastavro raises several exception types for invalid schemas
         raise_if_interrupted(error)
         raise TocsinError(f"invalid Avro schema: {error}; provide a valid .avsc file") from error

@@ -16,8 +16,9 @@ import string
 import warnings
 from collections.abc import Iterable
 from functools import lru_cache
-from re import _parser as parser
 from typing import Any, NamedTuple
+
+from tocsin.schemas.functions.pattern_syntax import parser
 
 _ASCII = 128
 _EVERYTHING = (1 << _ASCII) - 1

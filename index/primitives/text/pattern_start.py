@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 import warnings
 from collections.abc import Iterable, Sequence
-from re import _parser as parser
 from typing import Any
+
+from tocsin.schemas.functions.pattern_syntax import parser
 
 MAX_BOUNDED_REPEAT = 16
 """A repetition with a higher upper bound counts as unbounded."""

@@ -8,6 +8,7 @@ from typing import Any, Generic, Protocol, TypeVar
 from uuid import UUID
 
 from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.state_errors import DependencyError
 from tocsin.schemas.validation.interruptions import raise_if_interrupted
 
 Parsed = TypeVar("Parsed")
@@ -113,6 +114,8 @@ class SchemaCache(Generic[Parsed]):
         self._add_references(schema_id, schema, references)
         try:
             return self._parse(schema.schema_str, references)
+        except DependencyError:
+            raise  # a valid record must not become a dead letter
         except Exception as error:  # the parsers raise many exception types
             raise_if_interrupted(error)
             raise _invalid(schema_id, f"{error!s:.300}") from None

@@ -7,7 +7,6 @@ import io
 import os
 import sys
 from contextlib import suppress
-from typing import NoReturn
 
 from tocsin.stream.base.common.exit_codes import INTERRUPTED, USAGE
 
@@ -35,12 +34,17 @@ def main() -> None:
         sys.exit(USAGE)
 
 
-def _exit_without_finalizing(code: int) -> NoReturn:
+def _exit_without_finalizing(code: int) -> None:
     """End a process that ran the job, without tearing down the interpreter.
 
     Threads of the Kafka clients and of Spark can outlive the job. One that calls back into Python during the teardown
     aborts the process, which replaces the job's exit code with SIGABRT.
     """
+    if not hasattr(atexit, "_run_exitfuncs"):
+        from tocsin.stream.base.config.job_log import log_warning
+
+        log_warning(f"this Python lacks atexit._run_exitfuncs, so SIGABRT may replace the exit code {code}")
+        return
     atexit._run_exitfuncs()
     for stream in (sys.stdout, sys.stderr):
         with suppress(OSError, ValueError):

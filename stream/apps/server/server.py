@@ -10,14 +10,24 @@ from types import TracebackType
 from typing import Self
 
 import uvicorn
-from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.state_errors import DependencyError
 from tocsin.stream.apps.server.access import Access
 from tocsin.stream.apps.server.app import create_app
 from tocsin.stream.apps.server.backend import Backend
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.settings import Settings
+
+try:
+    from uvicorn.protocols.http.h11_impl import H11Protocol
+
+    _ = H11Protocol.on_response_complete  # without it, nothing would call the override below
+except (ImportError, AttributeError) as error:
+    raise DependencyError(
+        f"the server cannot limit its connections with Uvicorn {uvicorn.__version__} ({error}); install an earlier "
+        "Uvicorn, or upgrade Tocsin"
+    ) from error
 
 MAX_CONNECTIONS = 512
 STOP_SECONDS = 3

@@ -59,7 +59,7 @@ class JobLog:
             )
 
     def make_current(self) -> None:
-        """Receive the `log_step` calls of this thread, and of the driver's threads that it starts."""
+        """Receive the `log_step` and `log_warning` calls of this thread, and of the driver's threads that it starts."""
         _current.set(self)
 
 
@@ -67,6 +67,12 @@ def log_step(message: str, *arguments: object) -> None:
     """Log a step of the commit protocol at the level ``debug``. Outside a job's driver, this does nothing."""
     if (log := _current.get()) is not None:
         log.write(logging.DEBUG, message, *arguments)
+
+
+def log_warning(message: str) -> None:
+    """Log a warning in the job's log, from code that also runs outside a job."""
+    log = _current.get() or JobLog(get_logger(JOB_LOGGER))
+    log.write(logging.WARNING, message)
 
 
 class _StderrHandler(logging.Handler):

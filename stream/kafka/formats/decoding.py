@@ -19,6 +19,7 @@ from tocsin.schemas.codecs.registry.other_framings import name_framing
 from tocsin.schemas.errors import TocsinError, ValidationError, first_line
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.state_errors import DependencyError
 
 if TYPE_CHECKING:
     from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
@@ -95,6 +96,8 @@ def read_schema(file: Path | None) -> str | None:
         ) from error
     except UnicodeDecodeError as error:
         raise TocsinError(f"the schema file {file} is not UTF-8 text: {error}; correct events.schema_file") from error
+    except DependencyError:
+        raise
     except TocsinError as error:
         raise TocsinError(f"the schema file {file} is invalid: {error}") from error
     kind = schema.get("type") if isinstance(schema, dict) else schema

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.support.schemas.avro_records import body, record_of, rejection_of
-from tocsin.schemas.codecs import avro_guards
+from tocsin.schemas.codecs import avro_counting
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.event_bodies import encode_attributes, encode_record
 from tocsin.schemas.errors import TocsinError
@@ -62,7 +62,7 @@ def test_empty_records_cannot_double_without_limit(others):
 
 
 def test_a_large_empty_record_counts_as_many_items(monkeypatch):
-    monkeypatch.setattr(avro_guards, "_FREE_ITEMS", 100)
+    monkeypatch.setattr(avro_counting, "_FREE_ITEMS", 100)
     decode = AvroEventDecoder(holder_of(doubled(6), ("numbers", {"type": "array", "items": "int"}))).decode
     assert decode(b"\2\6\0" + body({"type": "array", "items": "int"}, [1] * 500)).attributes
     assert rejection_of(decode, b"\2" + body("long", 100) + b"\0\0")[0] == "event.avro"
