@@ -15,6 +15,7 @@ corruption.
 
 from __future__ import annotations
 
+import logging
 import struct
 import zlib
 from collections.abc import Container, Mapping
@@ -180,8 +181,11 @@ def open_arrays(path: Location, kind: str, limit: int = 0) -> ArrayFile:
     try:
         return _open(path, kind, limit)
     except DamagedFile:
+        had_copy = not files.needs_download(path)
         if not files.forget(path):
             raise
+        if had_copy:
+            logging.getLogger("tocsin").warning("the cached copy of %s is damaged; downloading it again", path)
         return _open(path, kind, limit)
 
 

@@ -9,6 +9,8 @@ which Amazon S3, Google Cloud Storage, Azure and most compatible stores support.
 from __future__ import annotations
 
 import contextlib
+import logging
+import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import timedelta
@@ -22,6 +24,7 @@ from obstore.store import ObjectStore, from_url
 
 from tocsin.index.segments.storage import failpoints, local_files
 from tocsin.index.segments.storage.damaged_file import DamagedFile
+from tocsin.index.segments.storage.download_lock import DownloadLock
 from tocsin.index.segments.storage.local_copies import ABANDONED_SECONDS, LocalCopies
 from tocsin.index.segments.storage.local_files import Bytes, Check, FileStatus
 from tocsin.index.segments.storage.outages import StoreUnavailable, Wait, retry
@@ -162,14 +165,14 @@ class RemoteFiles:
         """Map the cached copy of an object. If there is none, download it and validate it with ``check``."""
         try:
             if self.needs_download(path):
-                self._add_copy(path, self.download(path), check)
+                self._download_copy(path, check)
             return local_files.map_readonly(self._copies.path_of(path))
         except DamagedFile as error:
             raise DamagedFile(path, error.found, error.wanted) from None
 
     def needs_download(self, path: RemotePath) -> bool:
-        """Return whether this host has no copy of an object."""
-        return not local_files.is_there(self._copies.path_of(path))
+        """Return whether this host has no readable copy of an object."""
+        return not os.access(self._copies.path_of(path), os.R_OK)
 
     def forget(self, path: RemotePath) -> bool:
         """Evict the cached copy of an object, if any. Return True, because it can be downloaded again."""
@@ -250,10 +253,21 @@ class RemoteFiles:
                 with contextlib.suppress(FileNotFoundError):
                     self._store.delete(key)
 
-    def _add_copy(self, path: RemotePath, chunks: Iterable[Bytes], check: Check | None = None) -> None:
+    def _download_copy(self, path: RemotePath, check: Check) -> None:
         copy = self._copies.path_of(path)
         local_files.make_folder(copy.parent)
-        local_files.write_new(copy, chunks, check)
+        with DownloadLock(copy) as lock:
+            if not self.needs_download(path):
+                return
+            if os.path.lexists(copy):
+                logging.getLogger("tocsin").warning("the cached copy of %s is unreadable; downloading it again", path)
+            local_files.write_new(copy, lock.track(self.download(path)), check)
+        self._copies.record_copy(path)  # this can list the store, for which no other process should wait
+
+    def _add_copy(self, path: RemotePath, chunks: Iterable[Bytes]) -> None:
+        copy = self._copies.path_of(path)
+        local_files.make_folder(copy.parent)
+        local_files.write_new(copy, chunks)
         self._copies.record_copy(path)
 
 
