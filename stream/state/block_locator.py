@@ -19,6 +19,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.segments.storage.permissions import open_private
+from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.state.block_format import DamagedBlock
 
 SCHEMA = "CREATE TABLE IF NOT EXISTS runs (name TEXT, blocks INTEGER, dropped INTEGER, checksum INTEGER);"
@@ -88,11 +89,12 @@ class BlockLocator:
         self._has_garbage = True
 
     def load(self) -> bool:
-        """Open the listed runs. Return False if a file is missing or damaged."""
+        """Open the listed runs. Return False if a file is missing, damaged or unreadable."""
         self._saved_rows = self._db.execute("SELECT * FROM runs ORDER BY rowid").fetchall()
         try:
             self._saved = [self._map(*row) for row in self._saved_rows]
-        except (FileNotFoundError, TypeError, ValueError):
+        except (OSError, TypeError, ValueError) as error:
+            log_warning(f"rebuilding the files {PREFIX}*{SUFFIX} in {self._folder}: {error}")
             return False
         self._runs = list(self._saved)
         return True

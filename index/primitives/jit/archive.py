@@ -12,14 +12,13 @@ import sys
 import zipfile
 import zlib
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 
 import llvmlite
 import msgspec
 import numba
 
-from tocsin.index.primitives.jit.folders import cache_folders, write_cached
+from tocsin.index.primitives.jit.folders import cache_folders, read_cached, write_cached
 from tocsin.index.primitives.jit.marker import is_marked, mark
 from tocsin.index.primitives.jit.source_hash import library_hash
 from tocsin.index.primitives.jit.target import PORTABLE_VARIABLE, processor, target_key
@@ -55,13 +54,13 @@ def export_kernels(engines: Sequence[str], file: Path) -> None:
     for engine in engines:
         if not is_marked(engine):
             raise TocsinError(f"the kernels of the engine {engine} are not compiled; run tocsin compile {engine}")
-    paths = {f"{path.parent.name}/{path.name}": path for folder in cache_folders() for path in folder.glob("*/*")}
+    names = {f"{path.parent.name}/{path.name}" for folder in cache_folders() for path in folder.glob("*/*")}
     try:
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
             archive.writestr(_MANIFEST, msgspec.json.encode(_describe_process(engines)))
-            for name in sorted(filter(_KERNEL_FILE.fullmatch, paths)):
-                with suppress(FileNotFoundError):  # another process has evicted a file of an earlier version
-                    archive.writestr(name, paths[name].read_bytes())
+            for name in sorted(filter(_KERNEL_FILE.fullmatch, names)):
+                for content in read_cached(name)[:1]:  # the receiver compiles a kernel that is evicted or unreadable
+                    archive.writestr(name, content)
     except OSError as error:
         raise TocsinError(f"cannot write {file}: {error.strerror}") from error
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import pickle
+import zlib
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from contextvars import ContextVar
@@ -100,12 +101,12 @@ class KernelCache(NullCache):
         return str(Path(self._package, f"{self._current}{_digest(*signature, *fields, *closure, target_key())}.nbc"))
 
     def load_overload(self, sig: Any, target_context: Any) -> Any:
-        """Return the cached code, or None if its file is missing, truncated or refers to classes that are gone."""
+        """Return the cached code, or None if its file is missing, damaged or refers to classes that are gone."""
         # Numba's own cache refreshes the context first, which imports most of Numba. Only compiling needs that.
-        for content in read_cached(self.file_name(sig)):
+        for content in read_cached(self.file_name(sig), _is_intact):
             try:
-                signature, compiled = pickle.loads(content)
-            except (EOFError, pickle.UnpicklingError, ImportError, AttributeError):
+                signature, compiled = pickle.loads(content)  # it ignores the checksum at the end
+            except (ImportError, AttributeError):
                 continue
             if signature == sig:
                 return CompileResult._rebuild(target_context, *compiled)
@@ -117,7 +118,8 @@ class KernelCache(NullCache):
         if folder is None or cres.library.has_dynamic_globals:  # such code holds addresses of this process
             return
         with suppress(OSError):  # a full disk must not fail the call
-            write_cached(self.file_name(sig), dumps((sig, cres._reduce())))
+            content = dumps((sig, cres._reduce()))
+            write_cached(self.file_name(sig), content + _checksum(content))
             for file in (folder / self._package).glob(f"{self._kernel}*"):
                 if not file.name.startswith(self._current):
                     _unmark_other_versions(folder)
@@ -126,6 +128,15 @@ class KernelCache(NullCache):
     @cached_property
     def _current(self) -> str:
         return f"{self._kernel}{_digest(module_hash(self._source))}-"
+
+
+def _checksum(content: bytes) -> bytes:
+    return zlib.crc32(content).to_bytes(4, "big")
+
+
+def _is_intact(stored: bytes) -> bool:
+    """Files are not synced, so a power failure can leave zeros in the machine code, which pickle would not notice."""
+    return len(stored) > 4 and stored.endswith(_checksum(stored[:-4]))
 
 
 def _unmark_other_versions(folder: Path) -> None:

@@ -151,7 +151,8 @@ def _work(steps: Sequence[Step], pipe: Connection, other_end: Connection) -> Non
         gc.collect(0)
         gc.freeze()
         # This fails if the kernel could not be stored, so that the engine is not marked.
-        pipe.send({name: max((folder / name).stat().st_size for folder in cache_folders() if (folder / name).exists())})
+        copies = [folder / name for folder in cache_folders()]
+        pipe.send({name: max(copy.stat().st_size for copy in copies if os.access(copy, os.R_OK))})
 
     other_end.close()
     _watch_owner()

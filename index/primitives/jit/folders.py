@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import hashlib
+import logging
 import os
 import stat
 import sys
 import tempfile
 import uuid
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -70,17 +72,26 @@ def _is_private(folder: Path) -> bool:
 
 
 def is_cached(name: str) -> bool:
-    """Return whether a cache file exists."""
-    return any((folder / name).exists() for folder in cache_folders())
+    """Return whether a cache file exists and is readable."""
+    return any(os.access(folder / name, os.R_OK) for folder in cache_folders())
 
 
-def read_cached(name: str) -> list[bytes]:
-    """Return the content of each copy of a cache file."""
+def read_cached(name: str, is_intact: Callable[[bytes], bool] = bool) -> list[bytes]:
+    """Return the content of each intact copy of a cache file. If there are only others, that is logged."""
     found = []
-    for folder in cache_folders():
+    present = [folder for folder in cache_folders() if os.path.lexists(folder / name)]
+    for folder in present:
         with suppress(OSError):
-            found.append((folder / name).read_bytes())
+            if is_intact(content := (folder / name).read_bytes()):
+                found.append(content)
+    if present and not found:
+        _report_damage(present[0])
     return found
+
+
+@cache
+def _report_damage(folder: Path) -> None:
+    logging.getLogger("tocsin").warning("tocsin: rebuilding damaged or unreadable files of the kernel cache %s", folder)
 
 
 def write_cached(name: str, content: bytes) -> None:

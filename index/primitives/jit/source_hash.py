@@ -10,6 +10,7 @@ from __future__ import annotations
 import ast
 import hashlib
 import os
+import re
 import zlib
 from collections.abc import Iterable
 from contextlib import suppress
@@ -23,6 +24,9 @@ from tocsin.index.primitives.jit.folders import read_cached, write_cached
 
 _PACKAGE = "tocsin"
 _ROOT = Path(__file__).parents[3]
+
+_INTACT_SUMMARY = re.compile(rb"(\w+) [\w. *]+ \1")
+"""The key is repeated at the end, to detect a truncated file."""
 
 
 @cache
@@ -80,11 +84,10 @@ def _summarize(file: Path) -> list[str]:
     source = read_source(file)
     key = hashlib.sha256(source).hexdigest()
     name = f"summaries/{file.stem}.{zlib.crc32(bytes(file.parent).removeprefix(bytes(_ROOT))):x}.summary"
-    for stored in read_cached(name):
-        with suppress(ValueError):
-            first, *summary, last = stored.decode().split()
-            if first == last == key:  # the key is repeated to detect a truncated file
-                return summary
+    for stored in read_cached(name, lambda content: _INTACT_SUMMARY.fullmatch(content) is not None):
+        stored_key, *summary, _ = stored.decode().split()
+        if stored_key == key:
+            return summary
     summary = _parse(source)
     with suppress(OSError):
         write_cached(name, " ".join([key, *summary, key]).encode())

@@ -10,6 +10,7 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from tests.support.damage import damage, each_damage
 from tests.support.seeds import seeds
 from tests.support.stream.local_state import downgrade, pack_eagerly
 from tocsin.schemas.errors import TocsinError
@@ -193,6 +194,17 @@ def test_a_start_reads_no_block_and_a_damaged_one_costs_only_a_restart(tmp_path,
     with closing(StateStore(tmp_path)) as store:
         assert (store.is_empty, store.status.topic) == (True, "")
     assert list(tmp_path.glob("*.hashes")) == []
+
+
+@each_damage
+def test_damaged_hashes_are_rebuilt_with_one_line(tmp_path, caplog, kind):
+    with closing(StateStore(tmp_path)) as store, store.transaction():
+        store.put(keyword_entries(IDS[:9], 0, random.Random(1)), 0)
+    damage(next(tmp_path.glob("*.hashes")), kind)
+    for _ in range(2):
+        with closing(StateStore(tmp_path)) as store:
+            assert sorted(store.get(IDS)) == IDS[:9]
+    assert ["state-*.hashes" in line for line in caplog.messages] == [True]
 
 
 def test_the_file_of_an_earlier_release_opens_whole_and_shrinks_once_its_digests_are_known(tmp_path, monkeypatch):

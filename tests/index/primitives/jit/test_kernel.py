@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.damage import damage, each_damage
 from tocsin.index.primitives.jit import source_hash
 
 ROOT = Path(__file__).parents[4]
@@ -77,6 +78,7 @@ class Installation:
         command = [sys.executable, "-B", "-c", CALL.format(module=module, name=name)]
         done = subprocess.run(command, env=environment, cwd=self._folder, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
+        self.log = done.stderr
         return done.stdout.strip()
 
 
@@ -143,12 +145,15 @@ def test_files_that_refer_to_missing_classes_are_ignored(installed: Installation
     assert installed.call("types_of_two", "Pair") == "8 loaded", "code for other types stays"
 
 
-def test_a_truncated_cache_file_is_recompiled(installed: Installation) -> None:
+@each_damage
+def test_damaged_cache_files_are_rebuilt_with_one_line(installed, tmp_path, kind):
     installed.call()
-    (file,) = installed.files()
-    for size in (file.stat().st_size // 2, 0):
-        os.truncate(file, size)
-        assert installed.call() == "8 compiled"
+    for file in (*installed.files(), *tmp_path.rglob("*.summary")):
+        damage(file, kind)
+    assert installed.call() == "8 compiled"
+    (line,) = installed.log.splitlines()
+    assert f"damaged or unreadable files of the kernel cache {tmp_path}" in line
+    assert (installed.call(), installed.log) == ("8 loaded", "")
 
 
 def test_bounds_checking_applies_to_helpers_despite_cached_code(installed: Installation) -> None:
