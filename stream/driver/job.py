@@ -6,18 +6,17 @@ import os
 import warnings
 
 from tocsin.schemas.functions.texts import set_analyser
+from tocsin.stream.base.config.job_log import JobLog, stderr_logger
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.driver.archiving import archive_classes
 from tocsin.stream.driver.context import READY_FILE, JobContext
 from tocsin.stream.driver.hosts import ProcessHost
 from tocsin.stream.driver.streaming_job import StreamingJob
-from tocsin.stream.spark.connector import has_jvm
 from tocsin.stream.state.startup.config_checks import check_start
 
 __all__ = ["READY_FILE", "Job", "run"]
 
 BRIEF_VARIABLE = "TOCSIN_BRIEF_RUN"
-"""With the value 1, the job invests in neither the JVM's optimizing compiler nor a class archive."""
+"""With the value 1, the job does not use the JVM's optimizing compiler, and suggests no class archive."""
 
 
 def run(settings: Settings, available_now: bool = False) -> int:
@@ -31,6 +30,7 @@ def run(settings: Settings, available_now: bool = False) -> int:
     os.umask(0o077)  # Spark's log and scratch files contain user data too, and its processes inherit the mask
     # The job's data passes only through Arrow, and the warning would break a log of JSON lines.
     warnings.filterwarnings("ignore", "PySpark does not yet fully support pandas", FutureWarning)
+    JobLog(stderr_logger(settings.job.log_format), settings.job.log_level).make_current()  # the checks can warn
     check_start(settings, available_now)
     Job(settings, available_now).run()
     return 0
@@ -41,15 +41,11 @@ class Job:
 
     def __init__(self, settings: Settings, available_now: bool = False) -> None:
         set_analyser(settings.matching.analyser)
-        self._is_brief = os.environ.get(BRIEF_VARIABLE) == "1"
-        host = ProcessHost(settings, is_continuous=not (available_now or self._is_brief))
+        is_brief = os.environ.get(BRIEF_VARIABLE) == "1"
+        host = ProcessHost(settings, is_continuous=not (available_now or is_brief))
         self._context = JobContext(settings, host, available_now)
 
     def run(self) -> None:
         """Start the job, supervise it, and shut it down."""
         self._context.stop.install_signal_handlers()
-        wants_archive = not (self._is_brief or has_jvm())
-        job = StreamingJob(self._context)
-        if wants_archive and job.wait_until_ready():
-            archive_classes(job, self._context)
-        job.wait()
+        StreamingJob(self._context).wait()

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING
 from tocsin.index.primitives.jit.archive import export_kernels
 from tocsin.index.primitives.jit.marker import is_marked, state_file
 from tocsin.index.primitives.jit.target import PORTABLE_VARIABLE, is_portable
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.spark.environment import PACKAGED_ZONES, is_local
 from tocsin.stream.spark.scratch import create_scratch
@@ -56,21 +58,19 @@ def has_checked_workers(context: SparkContext) -> bool:
 
 
 def send_kernels(context: SparkContext, engine: str) -> None:
-    """Add the compiled kernels to the files that each executor of a cluster downloads before its first task.
-
-    Raises
-    ------
-    TocsinError
-        The archive cannot be written.
-    """
+    """Add the compiled kernels to the files that each executor of a cluster downloads before its first task."""
     name = ARCHIVE_PREFIX + state_file(engine, "zip")
     if is_local(str(context.master)) or not is_marked(engine) or any(file.endswith(name) for file in context.listFiles):
         return
     if (folder := create_scratch()) is None:
         folder = Path(tempfile.mkdtemp(prefix=ARCHIVE_PREFIX))
         atexit.register(shutil.rmtree, folder, ignore_errors=True)
-    export_kernels([engine], folder / name)
-    context.addFile((folder / name).as_uri())
+    try:
+        export_kernels([engine], folder / name)
+    except TocsinError as error:
+        log_warning(f"the executors will compile their own kernels: {error}")
+    else:
+        context.addFile((folder / name).as_uri())
 
 
 def _packages(settings: Settings) -> list[str]:

@@ -88,8 +88,9 @@ def _configured_jars(conf: Mapping[str, str]) -> dict[str, Path]:
 def _class_path(conf: Mapping[str, str]) -> Iterator[Path]:
     inherited = None if is_local(conf["spark.master"]) else os.environ.get("SPARK_HOME")
     yield from (spark_home(inherited) / "jars").glob("*.jar")
-    entries = *conf.get("spark.jars", "").split(","), *conf.get("spark.driver.extraClassPath", "").split(os.pathsep)
-    for entry in filter(None, map(str.strip, entries)):
+    for path in map(Path, filter(None, conf.get("spark.driver.extraClassPath", "").split(os.pathsep))):
+        yield from path.parent.glob("*.jar") if path.name == "*" else filter(Path.exists, [path])  # these are no URIs
+    for entry in filter(None, map(str.strip, conf.get("spark.jars", "").split(","))):
         if urlsplit(entry).scheme in ("", "file", "local"):
             yield from map(Path, glob.glob(str(_path_of(entry))))  # noqa: PTH207 (pathlib takes no absolute pattern)
         else:

@@ -15,6 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from tocsin.index.segments.storage.cache_folder import cache_folder
+from tocsin.stream.base.jvm.environment import survives_launcher
 
 MAX_SOCKET_FOLDER = 60
 """Maximum length in bytes of the sockets' folder. Spark appends 43, and macOS allows 103 in all."""
@@ -29,11 +30,10 @@ LOCK = ".lock"
 def create_scratch() -> Path | None:
     """Create a scratch folder that lasts until this process exits, and remove those of killed processes.
 
-    Returns None if the cache is not writable, or if its path has a character beyond U+FFFF, which Spark's launcher
-    corrupts in JVM options.
+    Returns None if the cache is not writable, or if Spark cannot take its path.
     """
     parent = cache_folder().absolute() / "scratch"
-    if max(str(parent)) > "\uffff":
+    if "," in str(parent) or not survives_launcher(parent):  # Spark would write to the folder before the comma
         return None
     try:
         parent.mkdir(mode=0o700, parents=True, exist_ok=True)

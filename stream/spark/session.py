@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -74,11 +74,12 @@ class JvmLaunch:
 
     def __init__(self, settings: Settings, is_continuous: bool = False) -> None:
         self.log = log_to_file(settings)
-        # A JVM that runs already may not take the jar, and could then write no checkpoint.
+        # A JVM that runs already may not take the jar.
         jar = None if has_jvm() else file_system_jar()
-        self.session_settings = {} if jar is None else {"spark.hadoop.fs.file.impl": FILE_SYSTEM}
+        self.has_file_system = jar is not None
+        self.jars = missing_jars(settings) + ([] if jar is None else [jar])
         # In this thread, because it changes the environment.
-        self.conf = _configure(settings, self.log, is_continuous, [] if jar is None else [jar])
+        self.conf = _configure(settings, self.log, is_continuous, self.jars)
         self._is_used = False
         self._processes: list[subprocess.Popen[bytes]] = []
         thread = ThreadPoolExecutor(1, "jvm-launch")
@@ -179,11 +180,12 @@ def adopt_session(host: SparkSession, settings: Settings, log: LogFunction) -> S
     return session.spark
 
 
-def _configure(settings: Settings, log: Path, is_continuous: bool, own_jars: Sequence[Path] = ()) -> SparkConf:
+def _configure(settings: Settings, log: Path, is_continuous: bool, jars: list[Path]) -> SparkConf:
     """Return the configuration of a new Spark, and give this process the environment that goes with it."""
-    jars = [*missing_jars(settings), *own_jars]
     overrides, submitted = resolve_table("spark", settings.spark), submitted_settings() if is_submitted() else {}
     own = spark_settings(settings, jars, create_scratch(), [*overrides, *submitted])
+    if not has_jvm():
+        own[JAVA_OPTIONS] = " ".join([own[JAVA_OPTIONS], *map(quote_option, archive_options())])
     if is_continuous:
         own[JAVA_OPTIONS] = own[JAVA_OPTIONS].replace(QUICK_COMPILER, OPTIMIZING_COMPILER, 1)
     values = with_overrides(own, overrides)
@@ -204,7 +206,12 @@ def _start(jvm: JvmLaunch) -> SparkSession:
         with shims.keep_signal_handlers():
             context = SparkContext(conf=jvm.conf, gateway=gateway)
             shims.silence_accumulator_server(context)
-            return configure_session(SparkSession(context), jvm.session_settings | dict(jvm.conf.getAll()))
+            # With --jars in PYSPARK_SUBMIT_ARGS, the launcher has ignored spark.jars.
+            with shims.optional_hook("--jars in PYSPARK_SUBMIT_ARGS must include the Kafka connector"):
+                shims.add_to_class_path(jvm.jars)
+            is_loaded = jvm.has_file_system and shims.find_class(FILE_SYSTEM)
+            file_system = {"spark.hadoop.fs.file.impl": FILE_SYSTEM} if is_loaded else {}
+            return configure_session(SparkSession(context), file_system | dict(jvm.conf.getAll()))
     except Exception as error:  # py4j, PySpark and the operating system each raise their own
         ends = "\n".join(f"{file} ends with:\n{_end_of(file)}" for file in (log, output_file(log)))
         details = "see the output of spark-submit" if is_submitted() else f"its log {ends}"
@@ -329,8 +336,6 @@ def _java_options(log_format: LogFormat, scratch: Path | None) -> tuple[str, ...
         *LOCALE_OPTIONS,
         # Also the default of spark.local.dir.
         *(() if scratch is None else (f"-Djava.io.tmpdir={scratch}",)),
-        # Class-data sharing shortens the startup.
-        *archive_options(),
         f"-Dlog4j2.configurationFile={(here / name).as_uri()}",
         f"-Dtocsin.log.template={(here / 'log-line.json').as_uri()}",
     )

@@ -1,21 +1,22 @@
-"""Locates the class-data sharing archive that `spark.class_archive` creates to speed up Spark's startup."""
+"""Locates and checks the class-data sharing archive that `spark.class_archive` creates to speed up Spark's startup."""
 
 from __future__ import annotations
 
 import hashlib
 import os
 import sys
-import time
+import zlib
 from contextlib import suppress
 from pathlib import Path
 
 from tocsin.index.segments.storage.cache_folder import cache_folder
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.job_log import log_warning
+from tocsin.stream.base.jvm.environment import survives_launcher
 from tocsin.stream.base.jvm.java import java_executable
 from tocsin.stream.base.jvm.spark_home import spark_home
 
-RETRY_SECONDS = 86_400
-"""A failed attempt is not repeated for this long, because it would probably fail at each start."""
+COMMAND = "python -m tocsin.stream.spark.class_archive"
 
 
 def archive_file() -> Path:
@@ -26,33 +27,54 @@ def archive_file() -> Path:
     return cache_folder() / "archives" / f"{hashlib.sha256(os.fsencode(sys.prefix)).hexdigest()[:16]}.jsa"
 
 
+def is_valid_path(file: Path) -> bool:
+    """Return whether Java can take an archive's path. It reads one with a colon as a list of two archives."""
+    return os.pathsep not in str(file) and survives_launcher(file)
+
+
 def archive_options() -> tuple[str, ...]:
-    """Return the JVM options that use the archive, or none if there is no archive."""
+    """Return the JVM options that use the archive, or none unless it is intact. A damaged one crashes the JVM."""
     file = archive_file()
-    return (f"-XX:SharedArchiveFile={file}",) if os.access(file, os.R_OK) else ()
+    if not (is_valid_path(file) and os.path.lexists(file)):
+        return ()
+    if not _is_intact(file):
+        log_warning(f"leaving out the class archive {file}, which is damaged or unverifiable; run: {COMMAND}")
+        return ()
+    return (f"-XX:SharedArchiveFile={file}",)
 
 
-def is_current(file: Path) -> bool:
-    """Return whether the archive was made for the present Java and Spark."""
+def is_worth_making() -> bool:
+    """Return whether the archive is missing or outdated, and Spark could use a new one."""
+    file = archive_file()
     with suppress(OSError, TocsinError):
-        return file.exists() and _note_of(file).read_bytes() == _describe_inputs()
+        has_own_jars = spark_home(os.environ.get("SPARK_HOME")) == spark_home()  # a cluster's are not archived
+        is_current = file.exists() and _note_of(file).read_bytes().startswith(_describe_inputs())
+        return has_own_jars and is_valid_path(file) and not is_current
     return False
 
 
-def is_attempt_due(file: Path) -> bool:
-    """Return whether the archive is missing or outdated, can be written, and has not failed recently."""
-    with suppress(OSError):
-        file.parent.mkdir(parents=True, exist_ok=True)
-        note = _note_of(file)
-        has_failed = note.exists() and not note.stat().st_size and time.time() < note.stat().st_mtime + RETRY_SECONDS
-        return os.access(file.parent, os.W_OK) and not (has_failed or is_current(file))
+def write_note(file: Path) -> None:
+    """Record the Java and the Spark that a new archive was made for, and its checksum."""
+    _note_of(file).write_bytes(_describe_inputs() + _describe_content(file))
+
+
+def _is_intact(file: Path) -> bool:
+    note = _note_of(file)
+    with suppress(OSError, TocsinError):
+        recorded = note.read_bytes()
+        if recorded.endswith(_describe_content(file)):
+            return True
+        # A note of 0.7.0 has no checksum, but was written after the complete archive.
+        return recorded == _describe_inputs() and file.stat().st_mtime <= note.stat().st_mtime
     return False
 
 
-def record_attempt(file: Path, has_succeeded: bool) -> None:
-    """Note what the archive was made for. The note of a failure is empty."""
-    with suppress(OSError, TocsinError):
-        _note_of(file).write_bytes(_describe_inputs() if has_succeeded else b"")
+def _describe_content(file: Path) -> bytes:
+    checksum = 0
+    with file.open("rb") as content:
+        while chunk := content.read(2**20):
+            checksum = zlib.crc32(chunk, checksum)
+    return b"crc32 %08x\n" % checksum
 
 
 def _note_of(file: Path) -> Path:

@@ -150,11 +150,12 @@ class Broker:
         """
         if self.running:
             return
+        java = self._java()  # first, because it can reject the path of the jars
         for attempt in range(1, PORT_ATTEMPTS + 1):
             fixed = self._port is not None
             try:
                 self._lock_folder()
-                self._launch()
+                self._launch(java)
                 self._await_ready()
                 return
             except TocsinError:
@@ -232,7 +233,7 @@ class Broker:
             self._lock.__exit__(None, None, None)
             self._lock = None
 
-    def _launch(self) -> None:
+    def _launch(self, java: list[str]) -> None:
         """Launch the process, formatting the data folder first if it is new."""
         self._end_watchdog()  # a watchdog left from a crashed broker could kill a process that reuses its id
         if self._port is None:
@@ -251,11 +252,11 @@ class Broker:
                 "space (--data)"
             ) from error
         if not (logs / "meta.properties").exists():
-            self._format(properties)
+            self._format(java, properties)
         with self.log_file.open("ab") as log:
             # In a new session, Ctrl-C reaches only this process, which then stops the broker cleanly.
             self._process = subprocess.Popen(
-                [*self._java(), f"-Xmx{self._heap}", "kafka.Kafka", str(properties)],
+                [*java, f"-Xmx{self._heap}", "kafka.Kafka", str(properties)],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -272,13 +273,13 @@ class Broker:
         logging = Path(__file__).absolute().with_name("broker-log4j2.properties").as_uri()
         return [str(java_executable()), *JVM_FLAGS, f"-Dlog4j2.configurationFile={logging}", "-cp", class_path]
 
-    def _format(self, properties: Path) -> None:
+    def _format(self, java: list[str], properties: Path) -> None:
         # One id in 64 starts with a dash, and would be parsed as an option if it were a separate argument.
         cluster = self._cluster_id or new_cluster_id()
         arguments = ["kafka.tools.StorageTool", "format", f"--cluster-id={cluster}", "-c", str(properties)]
         with self.log_file.open("ab") as log:
             code = subprocess.run(
-                [*self._java(), *arguments],
+                [*java, *arguments],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

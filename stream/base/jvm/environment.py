@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
+from pathlib import Path
 
 OPTION_VARIABLES = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS", "SPARK_SUBMIT_OPTS")
 """Variables whose options are added to a JVM's command line."""
@@ -35,3 +36,8 @@ def java_environment() -> dict[str, str]:
         # Both must encode file names alike. In the C locale, or one that is not installed, Java would use ASCII.
         environment["LC_ALL"] = "C.UTF-8"
     return environment
+
+
+def survives_launcher(path: Path) -> bool:
+    """Return whether Spark's launcher passes a path on in a JVM option. It corrupts emoji and carriage returns."""
+    return max(str(path)) <= "\uffff" and "\r" not in str(path)

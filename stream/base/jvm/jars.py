@@ -1,19 +1,20 @@
 """Downloads and caches the pinned jars of the Kafka broker and of Spark's Kafka connector.
 
 ``broker.lock`` and the files in ``connectors`` list every jar with its SHA-256, in jgo's lock format. A download is
-verified and then renamed into the cache, so later starts only check that the files exist and work offline.
+verified and then renamed into the cache, so later starts work offline. A damaged copy is downloaded again.
 ``python -m tocsin.stream.base.jvm.jars`` resolves the root artifacts below and rewrites the lock files.
 """
 
 from __future__ import annotations
 
 import hashlib
+import os
 import sys
 import tempfile
 import tomllib
 from collections.abc import Callable, Container, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +23,7 @@ import msgspec
 from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE, cache_folder
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.console import console
+from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.base.jvm.spark_versions import Version, format_version, installed_version, require_job_version
 
 BROKER_ROOTS = (
@@ -94,17 +96,37 @@ def _lock_file(name: str) -> Path:
     return Path(__file__).parent / f"{name}.lock"
 
 
-def _fetch(jars: list[Jar], report: ProgressCallback | None) -> list[Path]:
+def jar_folder() -> Path:
+    """Return the cache's folder of jars. Raise `TocsinError` if Java or Spark cannot take its path."""
     folder = cache_folder().absolute() / "jars"
     if special := next((character for character in str(folder) if character in SPECIAL_CHARACTERS), None):
         raise TocsinError(
             f"Java and Spark cannot load jars from {folder}, because the path contains {special!r}; set "
             f"{CACHE_VARIABLE} to another folder"
         )
-    missing = [jar for jar in jars if not (folder / jar.file_name).exists()]
+    return folder
+
+
+def _fetch(jars: list[Jar], report: ProgressCallback | None) -> list[Path]:
+    folder = jar_folder()
+    missing = [jar for jar in jars if not _is_cached(jar, folder / jar.file_name)]
     if missing:
         _download(missing, folder, report)
     return [folder / jar.file_name for jar in jars]
+
+
+def _is_cached(jar: Jar, file: Path) -> bool:
+    with suppress(OSError):
+        if _sha256(file) == jar.sha256:
+            return True
+    if os.path.lexists(file):
+        log_warning(f"{file} is damaged or unreadable; downloading it again")
+    return False
+
+
+def _sha256(file: Path) -> str:
+    with file.open("rb") as content:
+        return hashlib.file_digest(content, "sha256").hexdigest()
 
 
 def _download(jars: list[Jar], folder: Path, report: ProgressCallback | None) -> None:
@@ -123,8 +145,9 @@ def _download(jars: list[Jar], folder: Path, report: ProgressCallback | None) ->
             finally:
                 pool.shutdown(cancel_futures=True)
     except OSError as error:  # requests' errors are OSErrors too
+        others = f" and {len(jars) - 1} other jars" if len(jars) > 1 else ""
         raise TocsinError(
-            f"could not download the jars of Kafka and Spark's Kafka connector into {folder}: {error}; check the "
+            f"could not download {jars[0].file_name}{others} into {folder}: {error}; check the "
             f"network and try again, or copy that folder from a machine where Tocsin has run ({CACHE_VARIABLE} "
             f"overrides the location); the job also accepts a connector in spark.jars or --jars"
         ) from error
@@ -142,8 +165,7 @@ def _download_one(jar: Jar, scratch: Path, folder: Path) -> None:
             (scratch / source.component.path_prefix / jar.file_name).unlink(missing_ok=True)
             if attempt == ATTEMPTS:
                 raise
-    with file.open("rb") as content:
-        found = hashlib.file_digest(content, "sha256").hexdigest()
+    found = _sha256(file)
     if found != jar.sha256:
         raise TocsinError(
             f"checksum mismatch for the downloaded {jar.file_name} (SHA-256 {found}, expected {jar.sha256}); the "

@@ -10,12 +10,17 @@ import os
 import shutil
 import subprocess
 import tempfile
+import zipfile
+import zlib
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
-from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE, cache_folder
+from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.base.config.log_files import tail
+from tocsin.stream.base.jvm.jars import jar_folder
 from tocsin.stream.base.jvm.java import java_executable
 from tocsin.stream.base.jvm.spark_home import spark_home
 
@@ -28,8 +33,21 @@ class CompileError(TocsinError):
 
 
 def cached_jar(name: str, source: str) -> Path:
-    """Return the place of the jar for a source, whether or not it exists."""
-    return cache_folder() / "jars" / f"tocsin-{name}-{hashlib.sha256(source.encode()).hexdigest()[:16]}.jar"
+    """Return the place of the jar for a source, whether or not it exists; raises like `jar_folder`."""
+    return jar_folder() / f"tocsin-{name}-{hashlib.sha256(source.encode()).hexdigest()[:16]}.jar"
+
+
+def needs_build(jar: Path) -> bool:
+    """Return whether a cached jar is missing or damaged, and log the latter."""
+    with (
+        suppress(OSError, EOFError, RuntimeError, ValueError, zipfile.BadZipFile, zlib.error),
+        zipfile.ZipFile(jar) as content,
+    ):
+        if content.namelist() and content.testzip() is None:
+            return False
+    if os.path.lexists(jar):
+        log_warning(f"{jar} is damaged or unreadable; building it again")
+    return True
 
 
 def spark_jars(*artifacts: str) -> list[Path]:

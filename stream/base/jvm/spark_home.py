@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from importlib.metadata import distributions
 from importlib.util import find_spec
@@ -17,11 +18,13 @@ def spark_home(inherited: str | None = None) -> Path:
     Raises
     ------
     TocsinError
-        There is none.
+        There is none, or Java cannot take its path.
     """
     minor = format_version(installed_version()[:2])
     for home in _candidates(inherited):
         if any((home / "jars").glob(f"spark-core_*-{minor}.*.jar")):
+            if os.pathsep in str(home):
+                raise TocsinError(f"Java cannot load jars from {home}, because the path contains ':'; move Spark")
             return home
     raise TocsinError(
         f"the jars of Spark {minor}, the version of PySpark, were not found; set SPARK_HOME to its folder"

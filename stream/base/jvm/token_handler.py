@@ -14,7 +14,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.jars import connector_jars
 from tocsin.stream.base.jvm.java_compiler import COMPILER as COMPILER  # a name of earlier releases
-from tocsin.stream.base.jvm.java_compiler import CompileError, build_jar, cached_jar
+from tocsin.stream.base.jvm.java_compiler import CompileError, build_jar, cached_jar, needs_build
 
 SOURCE = Path(__file__).with_name("PythonTokenHandler.java")
 HANDLER = f"tocsin.{SOURCE.stem}"
@@ -40,7 +40,7 @@ def token_handler_jars(settings: Settings, provided: Mapping[str, Path] = Mappin
     if any(map(_is_relocated, clients)):
         source = source.replace(KAFKA_PACKAGE, RELOCATION + KAFKA_PACKAGE)
     jar = cached_jar("token-handler", source)
-    if not jar.exists():
+    if needs_build(jar):
         janino = _local_jars(provided, "janino", "commons-compiler")
         try:
             build_jar(jar, SOURCE.name, source, clients or connector_jars(), janino)

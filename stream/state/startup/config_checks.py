@@ -83,16 +83,16 @@ def check_host(settings: Settings) -> None:
     TocsinError
         A check failed.
     """
-    for name, file in (("job.log_file", settings.job.log_file), ("job.metrics_file", settings.job.metrics_file)):
-        if file is not None:
-            _check_writable(name, Path(file))
     if not has_jvm():
         java_home()
     check_pyspark()
     spark = resolve_table("spark", settings.spark)
     if spark.get(PYTHON_SETTING) and is_local(spark.get("spark.master", settings.job.master)):
         check_worker_python(spark[PYTHON_SETTING])
-    missing_jars(settings)
+    missing_jars(settings)  # before any file is created, because it can reject a path
+    for name, file in (("job.log_file", settings.job.log_file), ("job.metrics_file", settings.job.metrics_file)):
+        if file is not None:
+            _check_writable(name, Path(file))
 
 
 def event_decoding(settings: Settings) -> Decoding:

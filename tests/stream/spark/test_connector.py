@@ -1,6 +1,7 @@
 """The job uses the Kafka connector that the platform has, and downloads only what is missing."""
 
 import os
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -9,12 +10,17 @@ from pathlib import Path
 import pyspark
 import pytest
 
+from tests.e2e.cluster import TWO_EXECUTORS, StandaloneCluster
+from tests.e2e.untidy_machine import AWKWARD
+from tocsin.index.primitives.jit.marker import is_marked
 from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE
 from tocsin.stream.base.config.settings import load_settings
+from tocsin.stream.base.jvm.file_system import FILE_SYSTEM
 from tocsin.stream.base.jvm.jars import connector_jars
 from tocsin.stream.spark import connector
 from tocsin.stream.spark.connector import missing_jars
 from tocsin.stream.spark.environment import spark_environment
+from tocsin.stream.spark.worker_check import ARCHIVE_PREFIX
 
 pytestmark = pytest.mark.slow
 
@@ -54,6 +60,12 @@ def test_a_configured_connector_needs_no_download(jars, empty_cache, before_laun
     ):
         assert missing(setting) == [], setting
     assert not empty_cache.exists()
+
+
+def test_a_class_path_is_not_read_as_uris_or_patterns(jars, empty_cache, before_launch, tmp_path):
+    (folder := tmp_path / f"{AWKWARD} [a,b]").symlink_to(jars[0].parent)
+    for entries in ([f"{folder}/*"], [f"{folder}/{jar.name}" for jar in jars]):
+        assert missing(f"spark.driver.extraClassPath={os.pathsep.join(entries)}") == []
 
 
 def test_a_connector_in_spark_home_counts_only_on_a_cluster(jars, before_launch, monkeypatch, tmp_path):
@@ -110,3 +122,32 @@ def test_spark_submit_starts_with_only_the_connector_in_its_jars(jars, empty_cac
     done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, timeout=300)
     assert f"{len(jars)} jars" in done.stdout.splitlines(), done.stdout + done.stderr
     assert not (empty_cache / "jars").exists()
+
+
+ON_A_CLUSTER = """
+import os, sys
+from tocsin.stream.base.config.settings import load_settings
+from tocsin.stream.spark.session import checkpoint_location, spark_session
+from pathlib import Path
+
+spark = spark_session(load_settings(None, sys.argv[1:], {}))
+spark.readStream.format("kafka").option("kafka.bootstrap.servers", "127.0.0.1:0").option("subscribe", "unread").load()
+ticks = spark.readStream.format("rate").load().writeStream.format("noop").trigger(once=True)
+ticks.start(checkpointLocation=checkpoint_location(Path("checkpoint"))).awaitTermination()
+print(spark.conf.get("fs.file.impl"), *spark.sparkContext.parallelize([0], 1).flatMap(lambda _: os.listdir()).collect())
+"""
+
+
+def test_tocsins_files_reach_a_cluster_from_an_awkward_cache_although_the_launcher_has_other_jars(jars, tmp_path):
+    (cached := tmp_path / AWKWARD / "jars").mkdir(parents=True)
+    for jar in jars:
+        shutil.copy(jar, cached)
+    zipfile.ZipFile(tmp_path / "own.jar", "w").close()
+    own = {CACHE_VARIABLE: str(cached.parent), "PYSPARK_SUBMIT_ARGS": "--jars own.jar pyspark-shell"}
+    with StandaloneCluster(tmp_path) as cluster:
+        settings = TWO_EXECUTORS | {"job.master": cluster.master, "spark.spark.cores.max": 1}
+        settings["spark.spark.python.daemon.module"] = "pyspark.daemon"  # it needs no kernels
+        command = [sys.executable, "-c", ON_A_CLUSTER, *(f"{name}={value}" for name, value in settings.items())]
+        done = subprocess.run(command, cwd=tmp_path, env=os.environ | own, capture_output=True, text=True)
+    assert {FILE_SYSTEM, *(jar.name for jar in jars)} <= set(done.stdout.split()), done.stderr
+    assert ARCHIVE_PREFIX in done.stdout or not is_marked("block")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import socket
 import threading
+import zipfile
 from collections.abc import Iterator
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -12,10 +13,17 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.damage import damage, each_damage
+from tests.support.stream.brokers import Broker
 from tocsin.index.segments.storage.cache_folder import cache_folder
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm import jars
+from tocsin.stream.base.jvm.file_system import file_system_jar
+from tocsin.stream.base.jvm.spark_home import spark_home
 from tocsin.stream.base.jvm.spark_versions import installed_version, parse_version
+from tocsin.stream.base.jvm.token_handler import token_handler_jars
+from tocsin.stream.spark.scratch import create_scratch
 
 CONNECTOR = jars._connector_lock(installed_version())
 
@@ -106,5 +114,47 @@ def test_a_jar_that_no_repository_has_is_named(repository: ThreadingHTTPServer) 
 def test_network_failure_is_reported_with_a_remedy(repository: ThreadingHTTPServer) -> None:
     repository.shutdown()
     repository.server_close()
-    with pytest.raises(TocsinError, match="check the network and try again, or copy that folder"):
+    with pytest.raises(
+        TocsinError, match=r"thing-1\.0\.jar into .*check the network and try again, or copy that folder"
+    ):
         jars._fetch([_thing()], None)
+
+
+@each_damage
+def test_a_damaged_jar_is_downloaded_again(repository, caplog, kind):
+    [path] = jars._fetch([_thing()], None)
+    damage(path, kind)
+    assert jars._fetch([_thing()], None)[0].read_bytes() == JAR
+    assert caplog.messages == [f"{path} is damaged or unreadable; downloading it again"]
+
+
+@each_damage
+@pytest.mark.parametrize("name", ["CheckpointFileSystem", "PythonTokenHandler"])
+def test_a_damaged_jar_of_tocsins_is_built_again(tmp_path, monkeypatch, caplog, kind, name):
+    settings = load_settings(None, ["kafka.client.oauth_cb=tokens:fetch"], {})
+    provided = {jar.name.rpartition("-")[0]: jar for jar in jars.connector_jars()}
+    build = file_system_jar if name == "CheckpointFileSystem" else lambda: token_handler_jars(settings, provided)[0]
+    intact = build()
+    monkeypatch.setenv("TOCSIN_CACHE_DIR", str(tmp_path / """it's "100%" mine"""))
+    jar = jars.jar_folder() / intact.name
+    jar.parent.mkdir(parents=True)
+    jar.write_bytes(intact.read_bytes())
+    damage(jar, kind)
+    with zipfile.ZipFile(build()) as content:
+        assert content.read(f"tocsin/{name}.class")
+    assert caplog.messages == [f"{jar} is damaged or unreadable; building it again"]
+
+
+def test_nothing_is_written_for_a_cache_whose_path_spark_would_split(tmp_path, monkeypatch, caplog):
+    monkeypatch.setenv("TOCSIN_CACHE_DIR", str(tmp_path / "a,b"))
+    assert (file_system_jar(), create_scratch()) == (None, None)
+    assert ["a,b" in line for line in caplog.messages] == [True]
+    with pytest.raises(TocsinError, match="a,b/jars, because the path contains ','"):
+        Broker(data=tmp_path / "broker").start()
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_spark_whose_path_java_would_split_is_named(tmp_path):
+    (home := tmp_path / "a:b").symlink_to(spark_home())
+    with pytest.raises(TocsinError, match="a:b, because the path contains ':'"):
+        spark_home(str(home))
