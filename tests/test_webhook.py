@@ -83,7 +83,6 @@ def send(client, topic, partition, values):
     assert producer.flush(120) == 0
 
 
-@pytest.mark.exhaustive
 def test_a_rejected_notification_holds_up_only_its_own_partition(broker):
     topic, client, _ = new_topic(broker, 2)
     held, others = [b"bad", b"after", b"last"], [b"%d" % n for n in range(50)]
@@ -113,7 +112,6 @@ def test_a_recreated_topic_gives_new_keys(broker):
     assert first.split("/")[:3] == second.split("/")[:3]
 
 
-@pytest.mark.exhaustive
 def test_each_committed_notification_arrives_through_retries_and_a_restart(broker):
     topic, client, _ = new_topic(broker, 1)
     producer = Producer(client | {"transactional.id": topic})

@@ -6,8 +6,6 @@ import json
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.e2e.cases import CASES, bodies, own, rename_event
 from tests.e2e.harness import Client, running_job
 from tocsin.index.contract.engine import SelectiveEngine
@@ -31,7 +29,6 @@ def matched(client: Client, place: tuple[int, int]) -> list[str]:
     return [n["subscription"] for n in client.matches_of(place)]
 
 
-@pytest.mark.exhaustive
 def test_a_job_with_a_classic_engine_matches_the_cases(broker: Any, spark_or_none: Any, tmp_path: Path) -> None:
     """An unsupported subscription becomes a dead letter that names a suitable engine, and its old version stays."""
     name = "kindex-dnf"

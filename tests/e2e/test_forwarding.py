@@ -19,10 +19,10 @@ from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.status import status_of
 
-pytestmark = pytest.mark.exhaustive
-
 RECORDS = draw_records(400, millis=1_000 * int(time.time()))
 """The broker would delete records that are older than its retention."""
+
+REPETITIONS = [pytest.param(*mode, marks=pytest.mark.exhaustive) for mode in (("tasks", 1), ("auto", 2), ("tasks", 2))]
 
 
 class Routing:
@@ -78,7 +78,7 @@ class Routing:
         return wanted
 
 
-@pytest.mark.parametrize(("commit", "shards"), [("driver", 1), ("tasks", 1), ("auto", 2), ("tasks", 2)])
+@pytest.mark.parametrize(("commit", "shards"), [("driver", 1), *REPETITIONS])
 def test_records_are_forwarded_and_alerts_stay_apart(broker, spark, tmp_path, commit, shards):
     with ExitStack() as cleanup:
         routing = Routing(broker.bootstrap_servers, tmp_path, cleanup, commit=commit, shards=shards)
@@ -101,6 +101,7 @@ def test_records_are_forwarded_and_alerts_stay_apart(broker, spark, tmp_path, co
         assert (report.matches > 0, report.differing) == (True, 0)
 
 
+@pytest.mark.exhaustive
 def test_a_standby_takes_over_the_forwarding_of_undecoded_records(broker, spark, tmp_path):
     settings = {"standby": "true", "standby_timeout_seconds": 6, "events.format": "bytes"}
     with ExitStack() as cleanup:

@@ -17,6 +17,7 @@ import pytest
 
 from benchmarks.support.sampler import Watch
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, running_job
+from tests.support.stream.record_batch import publish_record_batch
 
 SUBSCRIPTIONS = 20_000
 FEW, MANY = 3, 18
@@ -67,7 +68,7 @@ def running(broker: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[t
 
 def publish(client: Client, count: int) -> set[int]:
     """Publish events that match everything, in one record batch and so in one micro-batch; return their offsets."""
-    return {offset for _, offset in client.publish([{"x": 1}] * count)}
+    return set(publish_record_batch(client.bootstrap, client.topics.events, [b'{"x": 1}'] * count))
 
 
 def assert_notified_once(client: Client, offsets: set[int]) -> None:

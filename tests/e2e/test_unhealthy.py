@@ -16,8 +16,6 @@ from tests.support.waiting import wait_for
 from tocsin.stream.base.common.lock import read_holder
 from tocsin.stream.kafka import clients
 
-pytestmark = pytest.mark.exhaustive
-
 JVM = "org.apache.spark.deploy.SparkSubmit"
 
 
@@ -26,6 +24,22 @@ def gauge(job, name, **labels):
     return sum(value for (key, own), value in found.items() if key == name and labels.items() <= own)
 
 
+def test_an_instance_with_a_frozen_jvm_gives_way_and_rejoins(broker, spark, tmp_path):
+    with ExitStack() as cleanup:
+        pair = Pair(broker.bootstrap_servers, tmp_path, cleanup, spark)
+        pair.await_roles("active", "standby")
+        first = pair.active
+        jvm = [first.member(JVM)]
+        first.clear_log()
+        processes.send(signal.SIGSTOP, jvm)
+        first.await_words("unhealthy, leaving the election for 10 s: Spark's JVM has not answered")
+        processes.send(signal.SIGCONT, jvm)
+        pair.swap()
+        pair.check_alert_state()
+        first.await_words(STANDING_BY)
+
+
+@pytest.mark.exhaustive
 def test_a_frozen_jvm_gives_way_while_matching_and_in_a_takeover(broker, tmp_path):
     with ExitStack() as cleanup:
         pair = Pair(broker.bootstrap_servers, tmp_path, cleanup)
@@ -65,6 +79,7 @@ def test_a_frozen_jvm_gives_way_while_matching_and_in_a_takeover(broker, tmp_pat
         first.await_gone()
 
 
+@pytest.mark.exhaustive
 def test_frozen_workers_give_way_and_expired_offsets_repeat_nothing(broker, tmp_path):
     with ExitStack() as cleanup:
         pair = Pair(broker.bootstrap_servers, tmp_path, cleanup, commit="tasks", **{"metrics.stall_seconds": 15})
@@ -88,6 +103,7 @@ def test_frozen_workers_give_way_and_expired_offsets_repeat_nothing(broker, tmp_
         pair.check_alert_state()
 
 
+@pytest.mark.exhaustive
 def test_an_instance_that_reads_slowly_under_a_fetch_quota_stays_active(broker, tmp_path):
     """40 MB at 400 kB/s, which takes many times the limit on a stall."""
     name, noise = "slow-reader", random.Random(1).randbytes

@@ -38,7 +38,7 @@ def install_wheel(project, environment):
     install = ("install", "--no-deps", "--no-index", "--no-compile", *folder.glob("*.whl"))
     run(*PIP, "--python", environment / "bin" / "python", *install, cwd=folder)
     # The kernel cache is keyed by content, so the checkout's files save a compilation.
-    for cached in (ROOT / "index").glob("jit/__pycache__/kernels-*/**/*"):
+    for cached in (ROOT / "index").glob("primitives/jit/__pycache__/kernels-*/**/*"):
         if cached.suffix in (".nbc", ".summary", ".compiled"):
             copy = site / "tocsin" / cached.relative_to(ROOT)
             copy.parent.mkdir(parents=True, exist_ok=True)

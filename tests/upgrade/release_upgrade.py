@@ -10,11 +10,11 @@ import signal
 import time
 
 import pytest
-from confluent_kafka import Producer
 
 from benchmarks.support.releases import RELEASED_COMMITS, check_out, job_command
-from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, quiet
+from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.e2e.oracle import assert_notifications_are_the_oracles
+from tests.support.stream.record_batch import publish_record_batch
 from tests.support.waiting import wait_for
 
 WITHOUT_STATE_TOPIC = {"e1fd72c"}
@@ -106,12 +106,9 @@ def publish_loads(broker, topic, loads):
     They form one record batch, so that no micro-batch ends among them.
     """
     now = int(time.time())
-    producer = Producer(quiet(broker.bootstrap_servers) | {"linger.ms": 60_000})
-    for load, age in loads:
-        for host in range(HOSTS):
-            value = json.dumps({"host": host, "load": load})
-            producer.produce(topic, value, partition=0, timestamp=(now - age) * 1000)
-    assert producer.flush(60) == 0
+    values = [json.dumps({"host": host, "load": load}) for load, _ in loads for host in range(HOSTS)]
+    timestamps = [(now - age) * 1000 for _, age in loads for _ in range(HOSTS)]
+    publish_record_batch(broker.bootstrap_servers, topic, values, timestamps)
 
 
 @pytest.mark.parametrize("commit", ["driver", "tasks"])

@@ -3,9 +3,9 @@
 import uuid
 
 import pytest
-from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.support.stream.record_batch import publish_record_batch
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.formats.spool import inline_share
@@ -52,7 +52,7 @@ def test_after_a_stall_the_limit_starts_low_and_grows_as_far_as_is_safe(monkeypa
 def test_spark_applies_a_new_limit_to_the_next_micro_batch(broker, spark, tmp_path, monkeypatch):
     """The limit is not a public part of Spark, so this test guards upgrades."""
     topic, client = f"t{uuid.uuid4().hex[:8]}", {"bootstrap.servers": broker.bootstrap_servers}
-    admin, producer = AdminClient(client), Producer(client | {"linger.ms": 1000})  # one record batch
+    admin = AdminClient(client)
     admin.create_topics([NewTopic(topic, 1, 1)])[topic].result(30)
     monkeypatch.setattr(batch_size, "MIN_EVENTS", 10)
     size, sizes, durations = BatchSize(), [], iter([0.5, 4.0, 60.0, 60.0])
@@ -67,9 +67,7 @@ def test_spark_applies_a_new_limit_to_the_next_micro_batch(broker, spark, tmp_pa
     query = start_query(spark, plan, clients.spark_options(settings), handle)
     try:
         size.attach(query)
-        for _ in range(80):
-            producer.produce(topic, b"")
-        assert producer.flush(30) == 0
+        publish_record_batch(broker.bootstrap_servers, topic, [b""] * 80)
         query.processAllAvailable()
     finally:
         query.stop()
