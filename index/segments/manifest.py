@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import UTC, datetime
 from typing import Any
@@ -17,6 +17,7 @@ from tocsin.index.segments.storage.array_file import FORMAT, expect_format
 from tocsin.index.segments.storage.directory import MANIFEST, AnyPath, IndexDirectory
 from tocsin.index.segments.storage.files import DamagedFile
 from tocsin.index.segments.storage.journal import Journal
+from tocsin.index.segments.storage.local_paths import log_once
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import ANALYSERS, analyser
 
@@ -267,8 +268,10 @@ def decode_manifest(layout: IndexDirectory, version: int, data: bytes) -> Manife
 def _read_journal(layout: IndexDirectory, version: int) -> Manifest | None:
     journal = Journal.of(layout)
     if journal is not None and (data := journal.read(version)) is not None:
-        with suppress(DamagedFile):
+        try:
             return decode_manifest(layout, version, data)
+        except DamagedFile:
+            log_once(f"the cached copy of {layout.manifest(version)} is damaged; reading it from the store")
     return None
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tocsin.stream.base.config import secrets
+from tocsin.stream.base.config import job_log, secrets
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -32,7 +32,8 @@ def earlier_indexes_closed():
 
 @pytest.fixture(autouse=True)
 def default_logging():
-    """Undo `log_to_file`, which every start of Spark or of a job calls."""
+    """Undo `log_to_file`, which every start of Spark or of a job calls, and forget the log of ``tocsin run``."""
+    job_log._current.set(None)
     logger = logging.getLogger("tocsin")
     logger.propagate = True
     for handler in [handler for handler in logger.handlers if isinstance(handler, WatchedFileHandler)]:

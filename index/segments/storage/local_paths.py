@@ -20,13 +20,13 @@ _SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]+:(?=/)")
 
 
 @cache
-def _log_once(message: str) -> None:
-    # Not a Python warning, which an application can turn into an error.
+def log_once(message: str) -> None:
+    """Log a warning once. It is not a Python warning, which an application can turn into an error."""
     logging.getLogger("tocsin").warning(message)
 
 
 def require_local_path(
-    path: str | os.PathLike[str], name: str, remedy: str = LOCAL_REMEDY, warn: Callable[[str], object] = _log_once
+    path: str | os.PathLike[str], name: str, remedy: str = LOCAL_REMEDY, warn: Callable[[str], object] = log_once
 ) -> None:
     """Raise `TocsinError` if a path is an address. If it holds data as a relative path, only ``warn``.
 

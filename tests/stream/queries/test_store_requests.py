@@ -318,12 +318,13 @@ def test_a_run_collects_no_live_file_of_a_replaced_index_although_its_journal_is
     assert files.length(writer.layout.segment(other.segments[0].segment.name))
 
 
-def test_a_damaged_journal_is_ignored(gateway):
+def test_a_damaged_journal_is_ignored(gateway, caplog):
     writer = claimed()
     writer.publish([], [], {0: 1})
     for path in Journal.of(writer.layout)._folder.iterdir():
         path.write_bytes(b"{")
     assert writer.publish([], [], {0: 2}) == 3
+    assert caplog.text.count(f"{writer.layout.manifest(2)} is damaged") == 1
 
 
 def fail_each_kind(gateway, times):

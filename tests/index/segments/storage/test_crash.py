@@ -215,7 +215,7 @@ def test_only_the_storage_layer_modifies_files() -> None:
             continue
         if path.name in ("permissions.py", "transfer_files.py", "packing.py"):  # empty folders, spools, private copies
             continue
-        if path.name == "journal.py":  # hints in the host's cache, for an index in an object store
+        if path.name in ("journal.py", "download_lock.py"):  # hints in the host's cache of an object store
             continue
         if path.parent == LIBRARY / "primitives/jit":  # compiled kernels are not part of an index directory
             continue
