@@ -165,6 +165,27 @@ def test_a_title_as_wide_as_the_rows_is_skipped(text):
     assert [event["Ship"] for event in read(text)] == ["Aurora", "Borea"]
 
 
+@pytest.mark.parametrize(
+    ("title", "table"),
+    [
+        ("Owner,Ann,\nSite,Kiel,\nRows,12,\nUnit,North,\n,,\n", "Ship,Tons,\nS1,5,ask\nS2,7,\n"),
+        ("Fleet,,,\n", "Ship,Port,Land,Tons\nNorth,,,\nAurora,Kiel,Germany,5\n"),
+        ("Report,,May 2026\n,,\n", "Ship,Tons,\nNorth,,\nAurora,5,\n"),
+        ("Report,,May 2026\n", "Ship,Tons,\nAurora,TBC,\nBorea,5,\nCora,7,\n"),
+        ("Owner,Ann,\n", "ship,tons,state\nold,5,sold\nnew,6,kept\nbig,7,lent\nred,unknown,lost\n"),
+    ],
+)
+def test_a_title_does_not_change_how_an_untidy_table_is_read(title, table):
+    events = read(title + table)
+    assert events == read(table)
+    assert len(events) == table.count("\n") - 1
+
+
+def test_a_row_that_repeats_a_value_is_not_the_header_even_below_an_empty_row():
+    with pytest.raises(TocsinError, match="line 1 and line 3 could both be the header"):
+        read("Flag,Ship,,\n,,,\nDE,N4390,ask,him\nDE,unknown,,\n")
+
+
 def test_a_header_in_doubt_is_an_error_that_names_both_lines():
     with pytest.raises(TocsinError, match="line 1 and line 3 could both be the header"):
         read("Ship,Port,\nAurora,Kiel,\nBorea,Riga,Sold\nCora,Oslo,\n")

@@ -20,6 +20,8 @@ LAYOUT_ROWS: Final = 100
 _MAX_TITLE_ROWS: Final = 10
 """More rows than this are a title only above a row that is written unlike the data."""
 
+_MAX_NOTE_CELLS: Final = 2
+
 _CLEAR_DATA_SCORE: Final = -4
 """Up to this score, a row is data. Above 0 it is the header, and in between the header is in doubt."""
 
@@ -127,13 +129,13 @@ class _HeaderSearch:
         self._filled = filled
         self._required = used - {0} or used  # the column of row labels often has no name
         self._after_gap = {row.line for gap, row in pairwise(rows) if not any(gap.cells)}
-        self._last_names = [row for row, data in pairwise(rows) if _has_names(row) and not _has_names(data)]
+        self._rows = rows
 
     def find(self, key: str | None) -> Row:
         """Start at the fullest row, and move up to the fullest one above it while it is data."""
         header = self._fullest(self._filled)
         while True:
-            if later := [row for row in self._later_headers(header) if row.line in self._after_gap]:
+            if later := [row for row in self._later_headers(header, self._rows) if row.line in self._after_gap]:
                 if _has_names(header):
                     raise _two_headers_error(header, later[0], "keep only one table in the file")
                 return later[0]
@@ -156,21 +158,28 @@ class _HeaderSearch:
     def _size(self, row: Row) -> int:
         return len(_filled_columns(row) & self._required)
 
-    def _later_headers(self, first: Row) -> list[Row]:
+    def _later_headers(self, first: Row, rows: Sequence[Row]) -> list[Row]:
         """Return the rows of names above values that follow a row, and are at least as full."""
-        later = (row for row in self._last_names if row.line > first.line and row.cells != first.cells)
+        above_values = (row for row, data in pairwise(rows) if _has_names(row) and not _has_names(data))
+        later = (row for row in above_values if row.line > first.line and row.cells != first.cells)
         return [row for row in later if self._size(row) >= self._size(first)]
 
     def _fullest(self, rows: Sequence[Row]) -> Row:
         """Return the first of the fullest rows, unless it is a title as long as a header that lacks a name."""
         first = max(rows, key=self._size)
-        above_values = [row for row, data in pairwise(self._filled) if row in rows and not _has_names(data)]
-        later = [row for row in self._later_headers(first) if row in above_values]
-        if not later or self._size(first) == len(self._required) or (score := self._score(later[0], first)) < 0:
+        table = [row for row in self._filled if not _is_caption(row)]
+        later = [row for row in self._later_headers(first, table) if row in rows]
+        if not later or self._size(first) == len(self._required):
             return first
-        if score <= 1:  # a word in a column of numbers scores that too
-            raise _two_headers_error(first, later[0], _NAME_COLUMNS)
-        return later[0]
+        scores = [(self._score(row, first), row) for row in later]
+        if clear := [row for score, row in scores if score > 1]:  # a word in a column of numbers scores 1
+            between = rows[rows.index(first) + 1 : rows.index(clear[0])]  # the first row of data may lack values too
+            names = (row for row in between if _has_names(row) and self._size(row) == self._size(first))
+            return next((row for row in names if self._score(row, first) > 1), clear[0])
+        score, best = max(scores)
+        if score >= 0:
+            raise _two_headers_error(first, best, _NAME_COLUMNS)
+        return first
 
     def _score(self, row: Row, rival: Row) -> int:
         """Weigh the signs that a row is the header below a title, against those that it is data below ``rival``."""
@@ -178,6 +187,8 @@ class _HeaderSearch:
         between = [one for one in others if one.line < row.line]
         data = others[len(between) :] or between
         named = _filled_columns(rival)
+        if len(_filled_columns(row)) > 1 + _MAX_NOTE_CELLS:  # otherwise the table may have one column
+            data = [one for one in data if not _is_caption(one)] or data
         fitting = sum(len(one.cells) == len(rival.cells) and _filled_columns(one) <= {0, *named} for one in data)
         spans_table = 2 * fitting >= len(data) if data else len(named) > 1
         spans_table |= len(between) > _MAX_TITLE_ROWS and not _count_headings(row, data)
@@ -190,7 +201,7 @@ class _HeaderSearch:
         score += 2 * sum((row.line in self._after_gap, not spans_table, not _has_names(rival)))
         if headings:
             score += 1
-        elif any(_cell(row, i) == _cell(one, i) != "" for one in others for i in named):
+        if any(_cell(row, i) == _cell(one, i) != "" for one in (data if headings else others) for i in named):
             score -= 3  # values repeat in a column, but its name does not
         if spans_table or len(named) > 2:  # the details of an export are pairs of a label and a value
             shapes = {_shape(one, named) for one in (data if headings else [row, *data])}
@@ -199,11 +210,14 @@ class _HeaderSearch:
 
 
 def _count_headings(row: Row, data: Sequence[Row]) -> int:
-    """Count a row's names that are written unlike every cell of their column, if most rows fill that column."""
+    """Count a row's names that are written unlike the cells of their column, if most rows fill that column."""
     count = 0
     for i in _filled_columns(row):
-        kinds = [cell_kind(cell) for one in data if (cell := _cell(one, i))]
-        count += 2 * len(kinds) > len(data) and is_name(row.cells[i]) and cell_kind(row.cells[i]) not in kinds
+        name = row.cells[i]
+        cells = [cell for one in data if (cell := _cell(one, i))]
+        if 2 * len(cells) > len(data) and is_name(name) and name not in cells:
+            has_values = 4 * sum(map(is_name, cells)) <= len(cells)  # despite a few words such as "unknown"
+            count += cell_kind(name) not in map(cell_kind, cells) or (has_values and cell_kind(name) != "code")
     return count
 
 
@@ -240,6 +254,10 @@ def _usual_width(rows: Sequence[Sequence[str]]) -> tuple[int, int]:
     if len(rows) <= 2 * (len(rows) - counts[1]) + 2 and len(rows) - counts[1] >= 2:
         del counts[1]  # a title can have more lines than a short table
     return max(((count, width) for width, count in counts.items()), default=(0, 0))
+
+
+def _is_caption(row: Row) -> bool:
+    return len(_filled_columns(row)) == 1 and _has_names(row)
 
 
 def _has_key(row: Row, key: str | None) -> bool:
