@@ -95,7 +95,7 @@ class Condition(NamedTuple):
             is_wrapped = error.code == "range.inverted" and is_cyclic(operand.attribute)
             message = error.message if is_wrapped else MESSAGES.get(error.code, error.message)
             if error.code == "range.inverted" and isinstance(leaf, Range) and (meant := find_meant_leaves(leaf)):
-                message = f"the range is empty; {describe_meant_leaves(meant)}"
+                message = f"the range is empty; {describe_meant_leaves(meant, self.negated)}"
             raise ValidationError(error.code, message, position_of(self.place(error.path, operand))) from None
         return (Not(leaf), 1) if self.negated else (leaf, 0)
 

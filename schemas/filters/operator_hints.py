@@ -10,6 +10,7 @@ from typing import Final
 
 from tocsin.schemas.filters.error_context import ErrorContext, quote_for_message
 from tocsin.schemas.filters.keyword_hints import Diagnosis
+from tocsin.schemas.filters.text_order import looks_like_version
 from tocsin.schemas.filters.tokens import FOREIGN_SYMBOLS, note_on
 from tocsin.schemas.functions.addresses import address_key
 
@@ -80,6 +81,7 @@ def amount(scene: ErrorContext) -> Diagnosis:
 
 
 _DOTTED: Final = re.compile(r'"?([vV]?[0-9]+(?:\.[0-9]+){2,}(?:-[\w.-]+)?(/[0-9]+)?)(?![\w.])"?\s*([<>])?')
+_GROUPED_AMOUNT: Final = re.compile(r"[0-9]{1,3}(?:\.[0-9]{3})+")
 
 
 def version_or_address(scene: ErrorContext) -> Diagnosis:
@@ -96,6 +98,8 @@ def version_or_address(scene: ErrorContext) -> Diagnosis:
     message = f"a version needs single quotes and its operator, as in build version {sign} '{text}'"
     if address_key(text) is not None:
         return "filter.syntax", f"test an IP address by its network, as in ip in cidr '10.0.0.0/8'; {message}"
+    if _GROUPED_AMOUNT.fullmatch(text) or not looks_like_version(text, ""):
+        return None
     return "filter.syntax", f"{message}; a date or a code needs only the quotes"
 
 

@@ -6,8 +6,9 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from tocsin.schemas.expression import Cidr, Range, Version
-from tocsin.schemas.filters.leaf_printer import format_attribute, format_tree
+from tocsin.schemas.expression import Cidr, Not, Range, Version
+from tocsin.schemas.filters.leaf_printer import format_attribute
+from tocsin.schemas.filters.printer import format_filter
 from tocsin.schemas.functions.addresses import address_key, covering_networks
 from tocsin.schemas.functions.versions import is_version_name, version_key
 
@@ -44,14 +45,15 @@ def find_meant_leaves(leaf: Range, values: Sequence[str] = ()) -> list[Cidr | Ve
     return meant
 
 
-def describe_meant_leaves(leaves: Iterable[Cidr | Version]) -> str:
+def describe_meant_leaves(leaves: Iterable[Cidr | Version], negated: bool = False) -> str:
     """Return the cause and the remedies for the results of `find_meant_leaves`."""
     parts = ["strings are ordered as text, in which '9' comes after '10'"]
     for leaf in leaves:
+        text = format_filter(Not(leaf) if negated else leaf)
         if isinstance(leaf, Version):
-            parts.append(f"for versions, write {format_tree(leaf):.300}")
+            parts.append(f"for versions, write {text:.300}")
         elif len(leaf.networks) <= _SHOWN_NETWORKS:
-            parts.append(f"for IP addresses, write {format_tree(leaf):.400}")
+            parts.append(f"for IP addresses, write {text:.400}")
         else:
             parts.append('for IP addresses, list their networks after "in cidr"')
     return "; ".join(parts)

@@ -164,7 +164,7 @@ def _regexp(field: Field, options: Options, path: str, context: Context) -> Expr
     pattern = re2_pattern(_pattern(field, options.get("value"), path, context), path)
     ignore_case = get_flag(options, "case_insensitive", path) or field.options.get("normalizer")
     for letter in regex.findall(r"\X", pattern) if field.kind == "text" else ():
-        folded = field.normalise(letter)
+        folded = _fold(field, letter, bool(ignore_case))
         if folded != letter and not (ignore_case and len(folded) == 1 and folded == letter.casefold()):
             context.note_ambiguity(
                 f"the expression is tested on folded words, which have {folded!r:.20} for {letter!r:.20}; write that",

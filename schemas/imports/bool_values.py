@@ -203,7 +203,7 @@ def unquote(value: Value) -> list[Value]:
 
 def unquote_term(value: Value) -> list[Value]:
     """Like `unquote`, but without the double of a long integer, which would equal its neighbours too."""
-    return [one for one in unquote(value) if not (isinstance(one, float) and as_text(value).isdigit())]
+    return [one for one in unquote(value) if not (isinstance(one, float) and as_text(value).lstrip("-").isdigit())]
 
 
 def unquote_exactly(text: str) -> list[Value]:

@@ -44,15 +44,20 @@ def describe_impossible_text(leaf: Any, call: Derive) -> str | None:
             return message
         # A filter that lists both spellings finds what its author meant.
         if "unaccent" in functions and call.function != STEM and (bare := words.unaccent(text)) not in texts:
-            return f"unaccent() removes accents, so no result has {text!r:.60}; write {bare!r:.60}"
+            return f"unaccent() removes accents, so no result has {text!r:.60}; write {_quote(bare)}"
         if splitter is None:
             continue
         folded = words.prepare(text)
         if not _fits_in_word(folded, is_whole and call.function == "words"):
             return f'{splitter}() gives single words, never {text!r:.60}; use "has" or "contains" on the text itself'
         if folded not in texts and "upper" not in functions[: functions.index(splitter)]:
-            return f"{splitter}() folds its results, so none has {text!r:.60}; write {folded!r:.60}"
+            return f"{splitter}() folds its results, so none has {text!r:.60}; write {_quote(folded)}"
     return None
+
+
+def _quote(text: str) -> str:
+    """Write a text as a filter does. `repr` would put one with an apostrophe in double quotes, which mark a name."""
+    return "'" + text[:60].replace("'", "''") + "'"
 
 
 def _describe_value(text: str, call: Derive, count: int) -> str | None:
@@ -78,7 +83,7 @@ def _wanted_texts(leaf: Any) -> list[str]:
     if isinstance(leaf, Glob):
         return _required_texts(glob_ignoring_case(leaf.pattern)[0] if leaf.ignore_case else glob_regex(leaf.pattern))
     listed = (*getattr(leaf, "values", ()), *getattr(leaf, "texts", ()), getattr(leaf, "text", None))
-    texts = [text for text in listed if isinstance(text, str)]
+    texts = [text for text in listed if isinstance(text, str) and text]  # != '' asks for any result
     return [text.casefold() for text in texts] if getattr(leaf, "ignore_case", False) else texts
 
 

@@ -18,7 +18,7 @@ from tocsin.schemas.imports.bool_mappings import Field
 from tocsin.schemas.imports.bool_presence import allow_omitted, convert_exists, has_value
 from tocsin.schemas.imports.bool_texts import TextSearch, check_terms
 from tocsin.schemas.imports.bool_values import as_text, guess_kind, in_range, is_ordered, unquote
-from tocsin.schemas.imports.parts import TypeMismatch, escape_for_glob, unsupported_error
+from tocsin.schemas.imports.parts import TypeMismatch, unsupported_error
 from tocsin.schemas.limits import MAX_LEAVES, describe_value
 from tocsin.schemas.values import Value
 
@@ -112,8 +112,8 @@ class Search:
 
     def wildcard(self, pattern: str) -> Query | None:
         """Return the query for a term with wildcards and its escapes."""
-        folded = re.sub(r"(?s)\\.|([^\\*?]+)", lambda part: _fold_literal(part[1]) if part[1] else part[0], pattern)
-        return self._each(lambda field, texts: self._pattern("wildcard", field, texts, pattern, folded))
+        lowered = re.sub(r"(?s)\\.|([^\\]+)", lambda part: part[1].lower() if part[1] else part[0], pattern)
+        return self._each(lambda field, texts: self._pattern("wildcard", field, texts, pattern, lowered))
 
     def regexp(self, pattern: str) -> Query | None:
         """Return the query for a regular expression. Only an analyser that the query names changes its case."""
@@ -261,8 +261,3 @@ class Search:
             )
         ends = {name: getattr(test, name) for name in written}
         return Or(()) if self.texts.is_lenient and not is_ordered(ends) else test
-
-
-def _fold_literal(text: str) -> str:
-    """Normalise the text between wildcards, which can turn a full-width sign into a wildcard."""
-    return escape_for_glob(normalise(text).replace("\\", "\\\\"), "*?")

@@ -57,6 +57,9 @@ def over_fields(text, **options):
         (TEXT, on("term", 4688, case_insensitive=True), [4688, "id 4688"], [4689]),
         (KEYWORD, on("term", "TRUE", case_insensitive=True), [True, "True"], [False, 1]),
         (UNSIGNED, on("terms", [str(WIDE), 7, "1e19"]), [WIDE, str(WIDE), "7", 10**19], [WIDE + 1, 10**19 + 1]),
+        (TEXT, on("match", str(-WIDE - 9)), [-WIDE - 9], [-WIDE - 10]),
+        (TEXT, {"query_string": {"query": "f:*STRAßE OR f:?\uff0a"}}, ["Hauptstraße"], ["ab"]),
+        (TEXT, on("regexp", "GRÜN", case_insensitive=True), ["Grün"], ["grau"]),
         (TEXT, on("match", str(WIDE)), [WIDE], [WIDE + 1]),
         (UNSIGNED, on("range", {"gte": str(2**63), "lte": str(2**64 - 1)}), [2**63, 2**64 - 1], [2**63 - 1]),
         (UNSIGNED, on("range", {"gt": 2**63 - 1}), [2**63], [2**63 - 1]),
@@ -72,6 +75,7 @@ def test_a_query_matches_without_a_warning(field, query, met, missed):
     [
         (TEXT, {}, on("regexp", ".*straße"), "'ss' for 'ß'"),
         (TEXT, {}, {"query_string": {"query": "f:/.*ß/"}}, "'ss' for 'ß'"),
+        (TEXT, {}, on("regexp", "İzmir", case_insensitive=True), "for 'İ'"),
         ({"type": "date", "ignore_malformed": True}, {}, EXISTS, "ignore_malformed"),
         (ORDER, {"index.mapping.ignore_malformed": "true"}, EXISTS, "ignore_malformed"),
         (UNSIGNED, {}, on("range", {"gt": str(WIDE)}), "rounds"),
