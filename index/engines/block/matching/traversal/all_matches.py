@@ -76,6 +76,8 @@ def _scan_groups(lanes, context, buffer):  # type: ignore[no-untyped-def]
     """Scan groups until none is left, or until the buffer is over half full and the next group might not fit."""
     postings, buffers, cursor = context.postings, context.buffers, context.buffers.cursor
     n, groups, at, posting, word = np.int64(0), cursor[_GROUPS], cursor[_AT], cursor[_POSTING], cursor[_WORD]
+    # Everything before the cursor (at, posting, word) was scanned exactly once; posting -1 is the start of a group.
+    # A pass takes no more postings than the buffer has free hits, and at least one, so every call advances.
     while at < groups:
         group = buffers.group_ids[at]
         if posting < 0:
@@ -95,7 +97,11 @@ def _scan_groups(lanes, context, buffer):  # type: ignore[no-untyped-def]
 def _scan_postings(lanes, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
     """Scan postings of the ``at``-th selected group, choosing scalar, sparse or dense evaluation by its event count.
 
-    The buffer must have space for one hit per posting.
+    Each posting requires p and q, so no event outside ``masks[p] & masks[q]`` can match it. Its program tests the rest
+    of its clause, as in the ranked-key lists of Hmedeh et al., section 2.2. A bitset has every eager predicate that its
+    events satisfy, so it rejects no match. The strategies therefore find the same matches, and differ only in speed.
+
+    The buffer must have space for one hit per posting. Scalar evaluation needs that for each event, and checks it.
 
     Returns
     -------
@@ -156,6 +162,7 @@ def _prefers_sparse(lanes, reached, has_ranges, posting_count, context):  # type
 def _scan_scalar(event, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
     """Append one event's hits, skipping postings with its predicate bitset."""
     postings, buffers = context.postings, context.buffers
+    # `word` is the offset of `posting`. Each pass advances, or derives a lazy predicate (once a chunk) and tries again.
     while True:
         posting, word = next_candidate(
             posting, stop, word, postings.record_head, postings.words, buffers.bitsets[event]

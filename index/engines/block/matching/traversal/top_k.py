@@ -4,6 +4,10 @@ Tiers, and the postings within a group, are ordered by descending score bound. B
 threshold (`tocsin.index.engines.block.matching.traversal.heaps`), so an event with a low threshold does not force
 scoring for the rest. Postings with equal bounds are ordered by ordinal, which breaks score ties, so those runs
 terminate early too.
+
+Invariant: each posting that the traversal has passed was offered to an event's heap, or cannot enter its top k.
+Thresholds never fall, so a skip stays valid, and a stale threshold only skips less. Section 5 of Whang et al. prunes by
+the k-th score too, but sums the bounds of keys over lists in id order. Here each posting stores its own bound.
 """
 
 from __future__ import annotations
@@ -60,6 +64,7 @@ def find_top_k(lanes, context, min_scores, touched, heaps):  # type: ignore[no-u
     fill_slack(heaps.events[0], context.entries, postings, heaps.slack)
     signature = slack_signature(heaps.slack)
     set_min_scores(heaps, min_scores)
+    # No posting of this tier or a later one has a bound above `tier_bound[tier]`, so the return loses no match.
     for tier in range(len(postings.tier_bound)):
         if not mask_competitive(heaps, postings.tier_bound[tier], competitive):
             return
@@ -94,6 +99,8 @@ def mask_competitive(heaps, bound, masks):  # type: ignore[no-untyped-def]
 def scan_tier(lanes, context, groups, tier_bound, heaps):  # type: ignore[no-untyped-def]
     """Scan the ``groups`` selected groups of a tier and offer their matches to the top-k heaps."""
     postings, buffers = context.postings, context.buffers
+    # A group's first posting has its highest bound, and the lowest ref for that bound. Its signature covers all of its
+    # postings. So an event that these rule out can skip the group. A stale level has extra events, but misses none.
     for at in range(groups):
         group, p = buffers.group_ids[at], buffers.group_rows[at]
         q, word = postings.group_second[group], np.int64(postings.group_word[group])
@@ -152,6 +159,8 @@ def _scan_scalar(event, p, q, posting, stop, word, context, heaps):  # type: ign
     min_bound, tie_ref = heaps.min_bound[event], heaps.tie_ref[event]
     a, b = _access_weights(event, p, q, context, heaps)
     is_ranked = heaps.ranking.mode[event] != 0 and is_exact(heaps.slack, event)
+    # `word` is the offset of `posting`. Only stored bounds and refs are sorted, so only they can end the group; other
+    # tests skip single postings. Each pass advances, or derives a lazy predicate, which happens once for each chunk.
     while posting < stop and not _ends_group(min_bound, tie_ref, posting, postings):
         if is_ranked:
             before = posting
@@ -188,6 +197,8 @@ def _scan_dense(lanes, p, q, posting, stop, word, n, tier_bound, context, heaps)
     weakest = _weakest_event(heaps, buffers.selected, n)
     is_joined = heaps.min_bound[weakest] == -np.inf and union_bitsets(n, stop - posting, buffers)
     union_bitset = buffers.bitsets[-1] if is_joined else buffers.chunk_bitset
+    # `weakest` has the lowest threshold of the n events, so a posting that ends the group for it does so for all. It
+    # stays the weakest until its own threshold rises. Slack differs by event, so a skip by signature must test each.
     while posting < stop and not _ends_group(heaps.min_bound[weakest], heaps.tie_ref[weakest], posting, postings):
         if len(union_bitset):
             end = min(np.int64(stop), posting + _SKIP_STRIDE)
