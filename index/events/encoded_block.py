@@ -51,7 +51,12 @@ class _Lease(partial[None]):
 
 
 class EncodedBlock(EventBlock):
-    """A block whose columns are in ``arrays``. Its other fields are copies, which may outlive it."""
+    """A block whose columns are in ``arrays``. Its other fields are copies, which may outlive it.
+
+    ``fields`` becomes the block's attributes without a copy, because the frozen constructor is slow for one event. It
+    needs ``arrays``, ``size``, ``top``, ``top_range`` and ``time``, and may have the keyword fields of `EventBlock`.
+    Pooled ``arrays`` also need their ``lease``, and are valid only while a block holds that.
+    """
 
     def __init__(self, fields: dict[str, Any]) -> None:
         object.__setattr__(self, "__dict__", fields)
@@ -138,6 +143,7 @@ def encode_block(entries: EntryArrays, top: Int32s, default_top: int, time: Int6
     numbers, tops = np.array((len(time), default_top, 0, 0), np.int64), np.empty(len(time), np.int32)
     header = Header(numbers, top, time if time.flags.carray else time.copy(), tops)
     if encode_entries(entries, header, *buffers) == TOO_LARGE:
+        # LOW and HIGH now hold the entries and bytes needed. Buffers of that size are not pooled.
         buffers, lease = allocate_block(*header.numbers[LOW:].tolist()), None
         encode_entries(entries, header, *buffers)
     low, high = header.numbers[LOW:].tolist()

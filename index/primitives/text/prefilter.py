@@ -1,5 +1,6 @@
 """An inverted index from required literals to patterns, which finds the patterns that a string can match.
 
+A *clause* of a pattern is a set of literals, of which every match contains one: ``(cat|dog).*food`` has two clauses.
 Each pattern is listed under the literals of one of its clauses, the one least likely to occur. One substring search
 finds all literals in a string. A pattern listed under one of them is a candidate if its other clauses hold too.
 A caller that needs fewer patterns than are listed there can have just those tested against the literals.
@@ -41,7 +42,7 @@ class Prefilter(NamedTuple):
     listed_start, listed
         The patterns that are listed under each literal.
     group, bucket
-        int32 [patterns]: those of each pattern.
+        int32 [patterns]: the group and the bucket of each pattern. A string meets only the patterns of one group.
     unfiltered, unfiltered_sets
         int32 [groups]: the bucket of its patterns that require no literal, or -1; and the most RE2 sets that they fill.
     most
@@ -68,7 +69,7 @@ class PrefilterScratch(NamedTuple):
     Attributes
     ----------
     is_candidate, crowd
-        bool [patterns], and int32 [buckets], the number of candidates. Both are zero between strings.
+        bool [patterns], and int32 [buckets], the number of candidates in each bucket. Both are zero between strings.
     candidate
         int32, the result for the last string.
     """
@@ -121,6 +122,7 @@ def _parse(group: Int32s, patterns: Iterable[str]) -> tuple[Int64s, Int64s, Int3
                 first_use.append(table.setdefault(text, len(first_use)))
             literal_start.append(len(first_use))
         clause_start.append(len(literal_start) - 1)
+    # So far a literal is known by the position of its first use. Number the literals by group and text instead.
     ordered = [(table, sorted(table)) for table in tables.values()]
     rows = ByteRows.of([text_bytes(text) for _, texts in ordered for text in texts])
     rank = np.empty(len(first_use), np.int32)
@@ -179,6 +181,7 @@ def choose_candidates(prefilter, scratch, group, count):  # type: ignore[no-unty
 
 @inlined
 def _add_candidate(prefilter, scratch, pattern, n):  # type: ignore[no-untyped-def]
+    """Append a new pattern whose clauses hold, unless its bucket will be matched as a whole; return the new count."""
     bucket = prefilter.bucket[pattern]
     if (
         scratch.crowd[bucket] <= prefilter.most
@@ -206,6 +209,7 @@ def _all_clauses_hold(prefilter, literals, pattern):  # type: ignore[no-untyped-
 def _replace_crowds(prefilter, scratch, count):  # type: ignore[no-untyped-def]
     """Replace the candidates of each crowded bucket by that bucket; return the new number of candidates."""
     candidate, crowd, n = scratch.candidate, scratch.crowd, np.int64(0)
+    # A crowded bucket has exactly `most + 1` candidates. The first becomes the bucket, and the others count up to zero.
     for i in range(count):
         pattern = candidate[i]
         bucket = prefilter.bucket[pattern]

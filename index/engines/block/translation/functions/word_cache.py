@@ -94,7 +94,7 @@ class WordConverter:
 
 @inlined
 def stem_words(cache, attribute, start, stop, translated):  # type: ignore[no-untyped-def]
-    """Do as `_convert_words`, with an attribute's stemmer."""
+    """Stem the words ``translated.keys[start:stop]`` in an attribute's language; see `_convert_words`."""
     return _convert_words(cache, np.int64(cache.stemmer[attribute]), start, stop, translated)
 
 
@@ -105,7 +105,7 @@ def convert_runs(cache, function, start, stop, to, translated):  # type: ignore[
     The runs of other characters than ASCII are the words. Write from ``to`` on, and return as `_convert_words` does.
     """
     keys, at, end = translated.keys, start, to
-    if not _fits(to + 2 * (stop - start), translated):
+    if not _fits(to + 2 * (stop - start), translated):  # a run has at least one byte, and gains a separator
         return start, np.int64(NO_SPACE)
     while at < stop:
         begin, at = find_run(keys, start, at, stop)
@@ -116,6 +116,7 @@ def convert_runs(cache, function, start, stop, to, translated):  # type: ignore[
     if first < 0 or not _fits(2 * first - result + stop - start, translated):
         return start, np.int64(NO_SPACE)
     at, end = start, first
+    # Interleave the ASCII text with the converted runs. Those that remain are in `keys[result:first]`.
     while at < stop:
         begin, after = find_run(keys, start, at, stop)
         for byte in keys[at:begin]:
@@ -131,7 +132,10 @@ def convert_runs(cache, function, start, stop, to, translated):  # type: ignore[
 def _convert_words(cache, function, start, stop, translated):  # type: ignore[no-untyped-def]
     """Write the results for the joined words ``translated.keys[start:stop]`` to the spare space behind them.
 
-    Return the start and the end of the result. A negative end is a status.
+    Return the start and the end of the result. A negative end is a status. A separator ends each word::
+
+        | words    | uncached words | their results | all results |
+        start      stop             missing_stop    first         to
     """
     keys, slots = translated.keys, cache.slots
     if not _fits(2 * stop - start, translated):
@@ -143,6 +147,7 @@ def _convert_words(cache, function, start, stop, translated):  # type: ignore[no
         if not (_fits(first, translated) and is_written):
             return start, np.int64(NO_SPACE)
     at, fresh, to = start, missing_stop, first
+    # The cache changes only after this loop, so the same words miss again, and `fresh` is the next one's result.
     while at < stop:
         slot, end = _find_slot(function, keys, at)
         if _holds(slots, slot, function, keys, at, end):
@@ -159,6 +164,7 @@ def _convert_words(cache, function, start, stop, translated):  # type: ignore[no
 
 @inlined
 def _fits(end, translated):  # type: ignore[no-untyped-def]
+    """Reserve ``translated.keys[:end]``, and return whether it has that space."""
     return reserve(translated, KEY_BYTES, end - translated.size[KEY_BYTES])
 
 
