@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain
@@ -166,9 +165,7 @@ def _origin(block: EventBlock) -> EventBlock:
     """
     for extension in block.extensions.values():
         return extension.origin if isinstance(extension, ExtendedBlock) else extension
-    origin = copy(block)
-    del origin.__dict__["extensions"]
-    return origin
+    return block.without_extensions()
 
 
 def _merge_entries(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -36,6 +36,9 @@ It cannot clash with an event's own attributes, because the codecs reject names 
 
 _PADDING = np.zeros(PADDING, np.uint8)
 
+_TERM_CACHES = ("attribute_place", "terms", "names", "keys", "numbers", "is_text")
+"""The caches that depend only on ``attributes``, ``values`` and ``term_attribute``, and so hold for any events."""
+
 
 @dataclass(frozen=True, eq=False)
 class EventBlock:
@@ -44,6 +47,13 @@ class EventBlock:
     Event ``e`` has the entries ``offsets[e]`` to ``offsets[e + 1]`` of ``term`` and ``weight``. The block does not
     depend on any segment. Each segment translates the terms to its own ordinals with one lookup per term, however many
     events share that term.
+
+    A block has three parts. `_derive` makes every copy, and its callers say which parts the copy shares.
+
+    * The *data* is the fields below. It never changes.
+    * The *caches*, such as `keys`, follow from the data at first use. `take` shares those of the terms.
+    * The *derived results* grow during a match. Copies with the same events share `columns` and `used_families`.
+      The blocks in `extensions` and `field_blocks` contain ``top``, so a copy with other limits starts without them.
 
     Attributes
     ----------
@@ -105,7 +115,7 @@ class EventBlock:
 
     @cached_property
     def arrays(self) -> BlockArrays:
-        """The columns, for kernels."""
+        """The columns, for kernels. `with_top` shares them unchanged, so read the limits from the block's ``top``."""
         return BlockArrays(
             np.array((self.size, len(self.attributes), len(self.term_attribute)), np.int64),
             *(np.append(self.names.data, _PADDING), self.names.offsets.astype(np.int64), self.term_attribute),
@@ -137,30 +147,21 @@ class EventBlock:
     def take(self, rows: npt.NDArray[np.int64]) -> EventBlock:
         """Return a block of the events at ``rows``, in that order; attributes and terms are shared."""
         lengths = np.diff(self.offsets)[rows]
-        offsets = starts_of(lengths, len(rows))
-        entries, rescan = slice_indices(self.offsets[rows], lengths), self.rescan
-        taken = EventBlock(
-            self.attributes,
-            self.values,
-            self.term_attribute,
-            offsets,
-            self.term[entries],
-            self.weight[entries],
-            self.top[rows],
-            self.time[rows],
+        entries = slice_indices(self.offsets[rows], lengths)
+        rescan = self.rescan
+        return self._derive(
+            _TERM_CACHES,
+            offsets=starts_of(lengths, len(rows)),
+            term=self.term[entries],
+            weight=self.weight[entries],
+            top=self.top[rows],
+            time=self.time[rows],
             rankings=take_items(self.rankings, rows),
             events=take_items(self.events, rows),
             sources=take_items(self.sources, rows),
-            is_projected=self.is_projected,
-            prefixes=self.prefixes,
             rescan=None if rescan is None else lambda chosen: rescan(rows[chosen]),
-            paths=self.paths,
             nodes=self.nodes.take(rows),
         )
-        for name in ("attribute_place", "terms", "names", "keys", "numbers", "is_text"):
-            if name in self.__dict__:
-                taken.__dict__[name] = self.__dict__[name]
-        return taken
 
     def without_top(self) -> EventBlock:
         """Return the same events without a top-k limit or rankings, so that matching finds all of their matches."""
@@ -169,18 +170,33 @@ class EventBlock:
     def with_top(self, top: npt.NDArray[np.int32]) -> EventBlock:
         """Return the same events with other limits, and without rankings."""
         bounds = (top.item(),) * 2 if self.size == 1 else (int(top.min()), int(top.max())) if self.size else (0, 0)
-        return self._share(top=top, top_range=bounds, rankings=(), extensions={}, field_blocks={})
+        return self._derive(top=top, top_range=bounds, rankings=(), extensions={}, field_blocks={})
 
     def with_rankings(self, defaults: Sequence[Ranking]) -> EventBlock:
         """Return the same events with a default ranking each, which their own override. There may be no defaults."""
         if not defaults:
             return self
-        return self._share(rankings=[*map(Ranking.with_defaults, self.rankings, defaults)] or defaults)
+        return self._derive(rankings=[*map(Ranking.with_defaults, self.rankings, defaults)] or defaults)
 
-    def _share(self, **fields: object) -> EventBlock:
-        """Return a block that shares all other fields and caches."""
-        block = object.__new__(type(self))
-        vars(block).update(vars(self), columns=self.columns, used_families=self.used_families, **fields)
+    def without_extensions(self) -> EventBlock:
+        """Return a copy that one of this block's `extensions` can refer to without a reference cycle."""
+        return self._derive(extensions={})
+
+    def _derive(self, only_caches: tuple[str, ...] | None = None, /, **changes: object) -> EventBlock:
+        """Return a copy in which ``changes`` replace fields or caches. By default, it shares everything else.
+
+        A copy with other events or terms must name the ``only_caches`` that still hold. It is a plain `EventBlock`,
+        without derived results or pooled buffers. Neither kind calls the constructor, which is slow for one event.
+        """
+        known = vars(self)
+        if only_caches is None:
+            block = object.__new__(type(self))
+            vars(block).update(known, columns=self.columns, used_families=self.used_families, **changes)
+        else:
+            block = object.__new__(EventBlock)
+            data = {name: getattr(self, name) for name in _FIELDS if name not in changes}
+            caches = {name: known[name] for name in only_caches if name in known}
+            vars(block).update(data | caches | changes)
         return block
 
     def part(self, start: int, stop: int) -> EventBlock:
@@ -201,16 +217,16 @@ class EventBlock:
         keys, node_term = self.keys.take(terms), taken.nodes.term
         if len(node_term):
             node_term = np.where(node_term < 0, node_term, terms.searchsorted(node_term)).astype(np.int32)
-        part = replace(
-            taken,
+        return taken._derive(
+            (),  # the terms have new numbers
             values=KeyValues(keys),
             term_attribute=self.term_attribute[terms],
             term=term.astype(np.int32),
             nodes=taken.nodes._replace(term=node_term),
+            keys=keys,
+            numbers=NumberPairs(self.numbers.double[terms], self.numbers.remainder[terms]),
+            is_text=self.is_text[terms],
         )
-        numbers = NumberPairs(self.numbers.double[terms], self.numbers.remainder[terms])
-        vars(part).update(keys=keys, numbers=numbers, is_text=self.is_text[terms])
-        return part
 
     @cached_property
     def attribute_place(self) -> dict[str, int]:
@@ -282,6 +298,9 @@ class EventBlock:
         plain = np.empty(self.size, np.bool_)
         _fill_plain(self.offsets, self.term, self.weight, self.term_attribute, plain)
         return plain
+
+
+_FIELDS = tuple(entry.name for entry in fields(EventBlock))
 
 
 @kernel

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
+from functools import cached_property
 
 import numpy as np
 import pytest
@@ -74,3 +76,37 @@ def test_columns_distinguish_the_types_of_values() -> None:
     assert np.isnan(block.numbers.double).tolist() == [False, True, True, True, False, False]
     assert block.numbers.remainder.tolist() == [0, 0, 0, 0, 1, 0]
     assert [len(key) for key in block.keys.to_list()] == [9, 2, 2, 0, 9, 9]
+
+
+CACHES = [name for name, member in vars(EventBlock).items() if isinstance(member, cached_property)]
+
+
+def block_with_caches():
+    block = EventBlock.from_events([Event({"a": (1,)}, top=3), Event({"a": ("x", 2), "b": (1,)}), Event({"b": ("y",)})])
+    for name in CACHES:
+        getattr(block, name)
+    block.columns["a"] = ()
+    block.used_families.append(())
+    block.extensions[()] = EventBlock.from_events([])
+    block.field_blocks[frozenset()] = None
+    return block
+
+
+def test_a_copy_with_other_events_has_no_stale_cache():
+    block = block_with_caches()
+    taken = block.take(np.array([2, 1]))
+    assert taken.keys is block.keys
+    for copy in (taken, block.part(1, 3)):
+        fresh = replace(copy)
+        assert copy.keys.to_list() == fresh.keys.to_list()
+        for name in set(CACHES) - {"keys"}:
+            assert repr(getattr(copy, name)) == repr(getattr(fresh, name)), name
+
+
+def test_a_copy_with_other_limits_shares_the_columns_but_no_extended_block():
+    block = block_with_caches()
+    copy = block.without_top()
+    assert (copy.top_range, block.top_range) == ((0, 0), (0, 3))
+    assert copy.columns is block.columns
+    assert copy.used_families is block.used_families
+    assert copy.extensions == copy.field_blocks == {}
