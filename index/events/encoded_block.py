@@ -25,9 +25,7 @@ from tocsin.index.events.encoding import (
 )
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.lazy import KeyValues
-from tocsin.index.primitives.columns.byte_access import (
-    load_word,
-)
+from tocsin.index.primitives.columns.byte_access import load_word
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.numbers import NumberPairs
@@ -35,8 +33,10 @@ from tocsin.index.primitives.columns.terms import Int32s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.index.primitives.jit.prepared import prepared
 
-_POOLED_ENTRIES, _POOLED_BYTES, _MAX_POOLED = 1 << 17, 1 << 21, 8
-"""The capacity of pooled buffers, and their number. Only the pages that were written take memory."""
+_MAX_POOLED = 8
+_POOLED_ENTRIES = 1 << 17
+_POOLED_BYTES = 1 << 21
+"""The number of pooled buffers, and their capacity. Only the pages that were written take memory."""
 
 _NAN_BITS = int(np.float64(math.nan).view(np.int64))
 
@@ -124,7 +124,8 @@ class EncodedBlock(EventBlock):
 
     @cached_property
     def _split_keys(self) -> tuple[UInt8s, Int64s]:
-        kind, content = np.empty(self.arrays.counts[TERMS], np.uint8), np.empty(self.arrays.counts[TERMS], np.int64)
+        kind = np.empty(self.arrays.counts[TERMS], np.uint8)
+        content = np.empty(self.arrays.counts[TERMS], np.int64)
         _split_keys(self.arrays.keys, self.arrays.key_offsets, kind, content)
         return kind, content
 
@@ -140,11 +141,13 @@ def encode_block(entries: EntryArrays, top: Int32s, default_top: int, time: Int6
         arrays, scratch = allocate_block(_POOLED_ENTRIES, _POOLED_BYTES)
         buffers = prepared(arrays), prepared(scratch)
     lease: _Lease | None = _Lease(_pool.append, buffers)
-    numbers, tops = np.array((len(time), default_top, 0, 0), np.int64), np.empty(len(time), np.int32)
+    numbers = np.array((len(time), default_top, 0, 0), np.int64)
+    tops = np.empty(len(time), np.int32)
     header = Header(numbers, top, time if time.flags.carray else time.copy(), tops)
     if encode_entries(entries, header, *buffers) == TOO_LARGE:
         # LOW and HIGH now hold the entries and bytes needed. Buffers of that size are not pooled.
-        buffers, lease = allocate_block(*header.numbers[LOW:].tolist()), None
+        buffers = allocate_block(*header.numbers[LOW:].tolist())
+        lease = None
         encode_entries(entries, header, *buffers)
     low, high = header.numbers[LOW:].tolist()
     fields.update(arrays=buffers[0], lease=lease, size=len(time), top=tops, top_range=(low, high), time=time)

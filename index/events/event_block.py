@@ -214,7 +214,8 @@ class EventBlock:
     def _compact(self, rows: npt.NDArray[np.int64]) -> EventBlock:
         taken = self.take(rows)
         terms, term = np.unique(taken.term, return_inverse=True)
-        keys, node_term = self.keys.take(terms), taken.nodes.term
+        keys = self.keys.take(terms)
+        node_term = taken.nodes.term
         if len(node_term):
             node_term = np.where(node_term < 0, node_term, terms.searchsorted(node_term)).astype(np.int32)
         return taken._derive(
@@ -307,7 +308,8 @@ _FIELDS = tuple(entry.name for entry in fields(EventBlock))
 def _fill_plain(offsets, term, weight, attribute, plain):  # type: ignore[no-untyped-def]
     """Compute `EventBlock.plain` into ``plain`` (bool [events]). Relies on terms being grouped by attribute."""
     for event in range(len(plain)):
-        last, plain[event] = -1, True
+        last = -1
+        plain[event] = True
         for entry in range(offsets[event], offsets[event + 1]):
             if weight[entry] != 1.0 or attribute[term[entry]] == last:
                 plain[event] = False

@@ -82,9 +82,11 @@ class PrefilterScratch(NamedTuple):
     @classmethod
     def of(cls, prefilter: Prefilter) -> PrefilterScratch:
         """Allocate the scratch space for a prefilter."""
-        patterns, buckets = len(prefilter.bucket), prefilter.bucket.max(initial=0) + 1
-        flags, crowd = np.zeros(patterns, np.bool_), np.zeros(buckets, np.int32)
-        return cls(NeedleScratch.of(prefilter.literals), flags, crowd, np.empty(patterns, np.int32))
+        patterns = len(prefilter.bucket)
+        buckets = prefilter.bucket.max(initial=0) + 1
+        is_candidate = np.zeros(patterns, np.bool_)
+        crowd = np.zeros(buckets, np.int32)
+        return cls(NeedleScratch.of(prefilter.literals), is_candidate, crowd, np.empty(patterns, np.int32))
 
 
 def build_prefilter(group: Int32s, patterns: Iterable[str]) -> tuple[Prefilter, list[Int64s]]:
@@ -93,30 +95,35 @@ def build_prefilter(group: Int32s, patterns: Iterable[str]) -> tuple[Prefilter, 
     ``group`` is int32 [patterns], ascending. A string is compared with the patterns of one group.
     """
     clause_start, literal_start, literal, literal_group, rows = _parse(group, patterns)
-    has_literal, without = np.diff(clause_start) > 0, np.full(group.max(initial=0) + 1, -1, np.int32)
+    has_literal = np.diff(clause_start) > 0
+    unfiltered_bucket = np.full(group.max(initial=0) + 1, -1, np.int32)
     buckets: list[Int64s] = []
     for members in np.split(np.arange(len(group)), np.flatnonzero(np.diff(group)) + 1):
-        filtered, unfiltered = members[has_literal[members]], members[~has_literal[members]]
+        filtered = members[has_literal[members]]
+        unfiltered = members[~has_literal[members]]
         buckets += [filtered[at : at + BUCKET_SIZE] for at in range(0, len(filtered), BUCKET_SIZE)]
         if len(unfiltered):
-            without[group[members[0]]] = len(buckets)
+            unfiltered_bucket[group[members[0]]] = len(buckets)
             buckets.append(unfiltered)
     bucket = np.empty(len(group), np.int32)
     for place, members in enumerate(buckets):
         bucket[members] = place
     literals = NeedleTable.build(literal_group, rows)
     listed = _postings(clause_start, literal_start, literal, np.diff(rows.offsets))
-    sets = (-(-np.bincount(group[~has_literal], minlength=len(without)) // SLOW_GROUP_SIZE)).astype(np.int32)
+    unfiltered_count = np.bincount(group[~has_literal], minlength=len(unfiltered_bucket))
+    sets = np.ceil(unfiltered_count / SLOW_GROUP_SIZE).astype(np.int32)
     by_pattern = clause_start, literal_start, literal, *listed, np.array(group, np.int32), bucket
-    return Prefilter(literals, *by_pattern, without, sets, MAX_CANDIDATES), buckets
+    return Prefilter(literals, *by_pattern, unfiltered_bucket, sets, MAX_CANDIDATES), buckets
 
 
 def _parse(group: Int32s, patterns: Iterable[str]) -> tuple[Int64s, Int64s, Int32s, Int32s, ByteRows]:
     """Return the clauses and literals of a `Prefilter`, and the group and bytes of each literal, ascending."""
-    tables: dict[int, dict[str, int]] = {of: {} for of in np.unique(group).tolist()}
-    clause_start, literal_start, first_use = array("q", [0]), array("q", [0]), array("q")
-    for of, pattern in zip(group.tolist(), patterns, strict=True):
-        table = tables[of]
+    tables: dict[int, dict[str, int]] = {number: {} for number in np.unique(group).tolist()}
+    clause_start = array("q", [0])
+    literal_start = array("q", [0])
+    first_use = array("q")
+    for number, pattern in zip(group.tolist(), patterns, strict=True):
+        table = tables[number]
         for clause in required_literals(pattern):
             for text in clause:
                 first_use.append(table.setdefault(text, len(first_use)))
@@ -133,7 +140,8 @@ def _parse(group: Int32s, patterns: Iterable[str]) -> tuple[Int64s, Int64s, Int3
 
 def _postings(clause_start: Int64s, literal_start: Int64s, literal: Int32s, length: Int64s) -> tuple[Int64s, Int32s]:
     """List each pattern under its rarest clause, assuming that short literals and widely used ones are common."""
-    clauses, literals = np.diff(clause_start), np.diff(literal_start)
+    clauses = np.diff(clause_start)
+    literals = np.diff(literal_start)
     frequency = np.bincount(literal, minlength=len(length)) / np.minimum(length, 16) ** 2
     cost = np.bincount(np.repeat(np.arange(len(literals)), literals), frequency[literal], len(literals))
     owner = np.repeat(np.arange(len(clauses), dtype=np.int32), clauses)
@@ -188,7 +196,8 @@ def _add_candidate(prefilter, scratch, pattern, n):  # type: ignore[no-untyped-d
         and _all_clauses_hold(prefilter, scratch.literals, pattern)
         and not scratch.is_candidate[pattern]
     ):
-        scratch.is_candidate[pattern], scratch.candidate[n] = True, pattern
+        scratch.is_candidate[pattern] = True
+        scratch.candidate[n] = pattern
         scratch.crowd[bucket] += 1
         n += 1
     return n
@@ -197,7 +206,8 @@ def _add_candidate(prefilter, scratch, pattern, n):  # type: ignore[no-untyped-d
 @inlined
 def _all_clauses_hold(prefilter, literals, pattern):  # type: ignore[no-untyped-def]
     for clause in range(prefilter.clause_start[pattern], prefilter.clause_start[pattern + 1]):
-        at, stop = prefilter.literal_start[clause], prefilter.literal_start[clause + 1]
+        at = prefilter.literal_start[clause]
+        stop = prefilter.literal_start[clause + 1]
         while at < stop and not is_found(literals, prefilter.literal[at]):
             at += 1
         if at == stop:
@@ -208,14 +218,17 @@ def _all_clauses_hold(prefilter, literals, pattern):  # type: ignore[no-untyped-
 @inlined
 def _replace_crowds(prefilter, scratch, count):  # type: ignore[no-untyped-def]
     """Replace the candidates of each crowded bucket by that bucket; return the new number of candidates."""
-    candidate, crowd, n = scratch.candidate, scratch.crowd, np.int64(0)
+    candidate = scratch.candidate
+    crowd = scratch.crowd
+    n = np.int64(0)
     # A crowded bucket has exactly `most + 1` candidates. The first becomes the bucket, and the others count up to zero.
     for i in range(count):
         pattern = candidate[i]
         bucket = prefilter.bucket[pattern]
         scratch.is_candidate[pattern] = False
         if crowd[bucket] > prefilter.most:
-            candidate[n], crowd[bucket] = ~bucket, -prefilter.most  # negative while the others are skipped
+            candidate[n] = ~bucket
+            crowd[bucket] = -prefilter.most  # negative while the others are skipped
             n += 1
         elif crowd[bucket] < 0:
             crowd[bucket] += 1

@@ -64,8 +64,11 @@ def find_hits(lanes, context, touched, is_first, buffer):  # type: ignore[no-unt
     """
     cursor = context.buffers.cursor
     if is_first:
-        cursor[_GROUPS], cursor[_AT], cursor[_POSTING] = select_groups(lanes, context, touched), 0, -1
-        cursor[_SELECTIONS_END], cursor[_CREDIT] = 64 * len(lanes), 64 * _UNDECIDED_PENALTY
+        cursor[_GROUPS] = select_groups(lanes, context, touched)
+        cursor[_AT] = 0
+        cursor[_POSTING] = -1
+        cursor[_SELECTIONS_END] = 64 * len(lanes)
+        cursor[_CREDIT] = 64 * _UNDECIDED_PENALTY
     n = _scan_groups(lanes, context, buffer)
     resolve_hits(n, context, buffer)
     return cursor[_AT] == cursor[_GROUPS], count_hits(lanes, n, context, buffer)
@@ -74,22 +77,31 @@ def find_hits(lanes, context, touched, is_first, buffer):  # type: ignore[no-unt
 @inlined
 def _scan_groups(lanes, context, buffer):  # type: ignore[no-untyped-def]
     """Scan groups until none is left, or until the buffer is over half full and the next group might not fit."""
-    postings, buffers, cursor = context.postings, context.buffers, context.buffers.cursor
-    n, groups, at, posting, word = np.int64(0), cursor[_GROUPS], cursor[_AT], cursor[_POSTING], cursor[_WORD]
+    postings = context.postings
+    buffers = context.buffers
+    cursor = context.buffers.cursor
+    n = np.int64(0)
+    groups = cursor[_GROUPS]
+    at = cursor[_AT]
+    posting = cursor[_POSTING]
+    word = cursor[_WORD]
     # Everything before the cursor (at, posting, word) was scanned exactly once; posting -1 is the start of a group.
     # A pass takes no more postings than the buffer has free hits, and at least one, so every call advances.
     while at < groups:
         group = buffers.group_ids[at]
         if posting < 0:
             posting, word = np.int64(postings.group_record[group]), np.int64(postings.group_word[group])
-        last, capacity = np.int64(postings.group_record[group + 1]), len(buffer.ref) - n
+        last = np.int64(postings.group_record[group + 1])
+        capacity = len(buffer.ref) - n
         if last - posting > capacity and n > capacity:
             break
         _prefetch_groups(at, groups, context.chunk.masks, postings, buffers)
         stop = min(last, posting + capacity)
         n, word = _scan_postings(lanes, at, posting, stop, word, context, buffer, n)
         at, posting = (at + 1, np.int64(-1)) if stop == last else (at, stop)
-    cursor[_AT], cursor[_POSTING], cursor[_WORD] = at, posting, word
+    cursor[_AT] = at
+    cursor[_POSTING] = posting
+    cursor[_WORD] = word
     return n
 
 
@@ -108,9 +120,13 @@ def _scan_postings(lanes, at, posting, stop, word, context, buffer, n):  # type:
     n, word
         The new number of hits, and the word offset of posting ``stop``. The three strategies return the same.
     """
-    postings, buffers, posting_count = context.postings, context.buffers, stop - posting
-    has_ranges, is_long = _starts_with_interval(word, postings.words), posting_count >= LONG_GROUP
-    p, q = buffers.group_rows[at], postings.group_second[buffers.group_ids[at]]
+    postings = context.postings
+    buffers = context.buffers
+    posting_count = stop - posting
+    has_ranges = _starts_with_interval(word, postings.words)
+    is_long = posting_count >= LONG_GROUP
+    p = buffers.group_rows[at]
+    q = postings.group_second[buffers.group_ids[at]]
     reached = _fill_candidates(
         lanes,
         context.chunk.masks,
@@ -161,7 +177,8 @@ def _prefers_sparse(lanes, reached, has_ranges, posting_count, context):  # type
 @inlined
 def _scan_scalar(event, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
     """Append one event's hits, skipping postings with its predicate bitset."""
-    postings, buffers = context.postings, context.buffers
+    postings = context.postings
+    buffers = context.buffers
     # `word` is the offset of `posting`. Each pass advances, or derives a lazy predicate (once a chunk) and tries again.
     while True:
         posting, word = next_candidate(
@@ -182,7 +199,8 @@ def _scan_scalar(event, at, posting, stop, word, context, buffer, n):  # type: i
 @inlined
 def _scan_sparse(lanes, size, has_ranges, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
     """Append the hits of a selection vector of ``size`` events. Undecided postings fall back to `_scan_dense`."""
-    buffers, selection = context.buffers, context.buffers.cursor[_SELECTIONS_END]
+    buffers = context.buffers
+    selection = context.buffers.cursor[_SELECTIONS_END]
     if has_ranges:
         gather_all_cells(size, context)
         end, next_word = evaluate_intervals(size, posting, stop, word, context, buffer, n)
@@ -211,7 +229,9 @@ def _scan_dense(lanes, selected_count, union_bitset, at, posting, stop, word, co
     ``selected_count`` is the ``n`` of `evaluate_mask`. ``union_bitset`` (uint64 [words]) contains every predicate that
     any of the events satisfies, or has length 0.
     """
-    heads, words, buffers = context.postings.record_head, context.postings.words, context.buffers
+    heads = context.postings.record_head
+    words = context.postings.words
+    buffers = context.buffers
     while posting < stop:
         if len(union_bitset):
             posting, word = next_candidate(posting, stop, word, heads, words, union_bitset)
@@ -234,16 +254,20 @@ def _scan_dense(lanes, selected_count, union_bitset, at, posting, stop, word, co
 def _prefetch_groups(at, groups, masks, postings, buffers):  # type: ignore[no-untyped-def]
     """Prefetch the postings of the next group, the masks of the second next and the offsets of the fourth next."""
     last = groups - 1
-    group, later, far = buffers.group_ids[min(at + 1, last)], min(at + 2, last), buffers.group_ids[min(at + 4, last)]
+    group = buffers.group_ids[min(at + 1, last)]
+    later = min(at + 2, last)
+    far = buffers.group_ids[min(at + 4, last)]
     prefetch(postings.group_record, far)  # type: ignore[no-untyped-call]
     prefetch(postings.group_word, far)  # type: ignore[no-untyped-call]
     prefetch(postings.group_second, far)  # type: ignore[no-untyped-call]
     prefetch(masks, buffers.group_rows[later])  # type: ignore[no-untyped-call]
     prefetch(masks, postings.group_second[buffers.group_ids[later]])  # type: ignore[no-untyped-call]
-    posting, stop = postings.group_record[group], postings.group_record[group + 1]
+    posting = postings.group_record[group]
+    stop = postings.group_record[group + 1]
     for pos in range(posting, min(stop, posting + PREFETCH_WORDS), 2 * LINE):
         prefetch(postings.record_head, pos)  # type: ignore[no-untyped-call]
-    word, stop = postings.group_word[group], postings.group_word[group + 1]
+    word = postings.group_word[group]
+    stop = postings.group_word[group + 1]
     for pos in range(word, min(stop, word + PREFETCH_WORDS), LINE):
         prefetch(postings.words, pos)  # type: ignore[no-untyped-call]
 
@@ -272,5 +296,8 @@ def _append_hit(at, posting, word, sparse, context, buffer, n):  # type: ignore[
     decoded = decode_posting(posting, MATCH_ALL, MATCH_ALL, word, context.postings)
     buffer.clause[n] = context.postings.words[decoded.end] if decoded.kind > LINEAR else -1
     buffer.score[n] = 0 if decoded.kind > LINEAR else plain_score(decoded, context.postings, context.buffers)
-    buffer.posting[n], buffer.word[n], buffer.group[n], buffer.sparse[n] = posting, word, at, sparse
+    buffer.posting[n] = posting
+    buffer.word[n] = word
+    buffer.group[n] = at
+    buffer.sparse[n] = sparse
     return n + np.int64(may_be_live(context.postings.record_owner[posting], context.ordinal_lists))

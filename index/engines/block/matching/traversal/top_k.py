@@ -60,7 +60,8 @@ def find_top_k(lanes, context, min_scores, touched, heaps):  # type: ignore[no-u
     touched
         The number of touched predicates.
     """
-    postings, competitive = context.postings, context.buffers.competitive
+    postings = context.postings
+    competitive = context.buffers.competitive
     fill_slack(heaps.events[0], context.entries, postings, heaps.slack)
     signature = slack_signature(heaps.slack)
     set_min_scores(heaps, min_scores)
@@ -98,13 +99,17 @@ def mask_competitive(heaps, bound, masks):  # type: ignore[no-untyped-def]
 @kernel
 def scan_tier(lanes, context, groups, tier_bound, heaps):  # type: ignore[no-untyped-def]
     """Scan the ``groups`` selected groups of a tier and offer their matches to the top-k heaps."""
-    postings, buffers = context.postings, context.buffers
+    postings = context.postings
+    buffers = context.buffers
     # A group's first posting has its highest bound, and the lowest ref for that bound. Its signature covers all of its
     # postings. So an event that these rule out can skip the group. A stale level has extra events, but misses none.
     for at in range(groups):
-        group, p = buffers.group_ids[at], buffers.group_rows[at]
-        q, word = postings.group_second[group], np.int64(postings.group_word[group])
-        posting, stop = np.int64(postings.group_record[group]), postings.group_record[group + 1]
+        group = buffers.group_ids[at]
+        p = buffers.group_rows[at]
+        q = postings.group_second[group]
+        word = np.int64(postings.group_word[group])
+        posting = np.int64(postings.group_record[group])
+        stop = postings.group_record[group + 1]
         _prefetch_groups(at, groups, context.chunk.masks, postings, buffers)
         if at % _REFRESH_GROUPS == 0:
             fill_levels(lanes, heaps.min_bound[: heaps.events[0]], tier_bound, buffers.levels)
@@ -124,7 +129,8 @@ def scan_tier(lanes, context, groups, tier_bound, heaps):  # type: ignore[no-unt
 def _prefetch_groups(at, groups, masks, postings, buffers):  # type: ignore[no-untyped-def]
     """Prefetch the first posting of the next group and the masks of the group after it."""
     last = groups - 1
-    group, later = buffers.group_ids[min(at + 1, last)], buffers.group_ids[min(at + 2, last)]
+    group = buffers.group_ids[min(at + 1, last)]
+    later = buffers.group_ids[min(at + 2, last)]
     prefetch(masks, buffers.group_rows[min(at + 2, last)])  # type: ignore[no-untyped-call]
     prefetch(masks, postings.group_second[later])  # type: ignore[no-untyped-call]
     posting = postings.group_record[group]
@@ -142,7 +148,8 @@ def _fill_candidates(lanes, masks, p, q, competitive, heaps, group, postings, ca
     Write them to ``candidates`` (uint64 [W]) and ``selected`` (int64 [64 W]), and return their number.
     """
     store(load(lanes, masks, p) & load(lanes, masks, q) & load(lanes, competitive, 0), candidates, 0)
-    posting, signature = postings.group_record[group], postings.group_marks[group]
+    posting = postings.group_record[group]
+    signature = postings.group_marks[group]
     n = _keep_competitive(
         selected, list_events(lanes, candidates, selected), np.int64(posting), signature, heaps, postings
     )
@@ -155,7 +162,9 @@ def _fill_candidates(lanes, masks, p, q, competitive, heaps, group, postings, ca
 @inlined
 def _scan_scalar(event, p, q, posting, stop, word, context, heaps):  # type: ignore[no-untyped-def]
     """Scan a group for one event until the bounds are no longer competitive."""
-    chunk, postings, buffers = context.chunk, context.postings, context.buffers
+    chunk = context.chunk
+    postings = context.postings
+    buffers = context.buffers
     min_bound, tie_ref = heaps.min_bound[event], heaps.tie_ref[event]
     a, b = _access_weights(event, p, q, context, heaps)
     is_ranked = heaps.ranking.mode[event] != 0 and is_exact(heaps.slack, event)
@@ -193,7 +202,9 @@ def _scan_scalar(event, p, q, posting, stop, word, context, heaps):  # type: ign
 @inlined
 def _scan_dense(lanes, p, q, posting, stop, word, n, tier_bound, context, heaps):  # type: ignore[no-untyped-def]
     """Scan a group bit-parallel for ``n`` events until the bounds are not competitive for any of them."""
-    chunk, postings, buffers = context.chunk, context.postings, context.buffers
+    chunk = context.chunk
+    postings = context.postings
+    buffers = context.buffers
     weakest = _weakest_event(heaps, buffers.selected, n)
     is_joined = heaps.min_bound[weakest] == -np.inf and union_bitsets(n, stop - posting, buffers)
     union_bitset = buffers.bitsets[-1] if is_joined else buffers.chunk_bitset
@@ -246,7 +257,8 @@ def _is_competitive(selected, n, at, heaps, postings):  # type: ignore[no-untype
 @inlined
 def _keep_competitive(events, n, posting, signature, heaps, postings):  # type: ignore[no-untyped-def]
     """Compact ``events[:n]`` (int64), branchlessly, to those for which a posting is competitive; return the count."""
-    bound, ref = np.float64(postings.record_bound[posting]), first_ref(postings.record_owner[posting], postings)
+    bound = np.float64(postings.record_bound[posting])
+    ref = first_ref(postings.record_owner[posting], postings)
     unterminated = keep = np.int64(0)
     for i in range(n):  # branchless: about half are kept
         event = events[unterminated] = events[i]
@@ -260,7 +272,9 @@ def _keep_competitive(events, n, posting, signature, heaps, postings):  # type: 
 @inlined
 def _offer(n, at, context, heaps):  # type: ignore[no-untyped-def]
     """Score a posting for the matching events ``buffers.scored[:n]`` and offer it to their heaps."""
-    events, score, ref = context.buffers.scored, context.buffers.score, context.postings.record_owner[at.posting]
+    events = context.buffers.scored
+    score = context.buffers.score
+    ref = context.postings.record_owner[at.posting]
     if n:
         score_posting(n, at, context)
     for k in range(n):
@@ -300,7 +314,8 @@ def _skip_outranked(event, posting, stop, word, postings, heaps):  # type: ignor
     The event must have no slack, so that a bound is the highest score. Postings that end the group are not skipped.
     """
     while posting < stop:
-        ref, bound = postings.record_owner[posting], np.float64(postings.record_bound[posting])
+        ref = postings.record_owner[posting]
+        bound = np.float64(postings.record_bound[posting])
         if ref < 0 or not (heaps.min_bound[event] <= bound and abs(bound) < EXACT):
             break
         if not is_outranked(heaps.ranking, event, ref, np.int64(np.floor(bound))):
@@ -316,7 +331,8 @@ def _access_weights(event, p, q, context, heaps):  # type: ignore[no-untyped-def
         return 1.0, 1.0
     if not is_exact(heaps.slack, event):
         return np.nan, np.nan
-    attribute, weight = context.postings.row_attribute, context.buffers.weight
+    attribute = context.postings.row_attribute
+    weight = context.buffers.weight
     a = weight[attribute[p], event] if p < len(attribute) and attribute[p] >= 0 else 1.0
     b = weight[attribute[q], event] if q < len(attribute) and attribute[q] >= 0 else 1.0
     return a, b
@@ -328,7 +344,8 @@ def _refined_bound(at, a, b, postings, buffers):  # type: ignore[no-untyped-def]
 
     One unit is added for the rounding of the two terms. A NaN weight gives NaN, which never causes a skip.
     """
-    wp, wq = weight_of(at.end, postings, buffers), weight_of(at.end + 1, postings, buffers)
+    wp = weight_of(at.end, postings, buffers)
+    wq = weight_of(at.end + 1, postings, buffers)
     saved = max(wp, 0.0) - wp * a + max(wq, 0.0) - wq * b
     return np.float64(postings.record_bound[at.posting]) - saved * SCORE_SCALE + 1.0
 

@@ -30,7 +30,8 @@ from tocsin.schemas.functions.words import SEPARATOR
 TO_UNACCENTED, TO_PREPARED, TO_FOLDED_I = range(1, 4)
 """The numbers of the functions that every cache has. Those of the stemmers follow."""
 
-SLOT_BITS, _SLOT_BYTES = 15, 64
+SLOT_BITS = 15
+_SLOT_BYTES = 64
 
 _FUNCTION, _WORD_LENGTH, _RESULT_LENGTH, _TEXT = range(4)
 """The bytes of a slot. Its text is a word and its result, each with its separator. Function 0 marks a free slot."""
@@ -67,7 +68,8 @@ class WordConverter:
 
     def __init__(self, translated: Slot[TranslatedBlock]) -> None:
         self._translated = translated
-        self._slots, self._request = np.zeros(_SLOT_BYTES << SLOT_BITS, np.uint8), np.zeros(3, np.int64)
+        self._slots = np.zeros(_SLOT_BYTES << SLOT_BITS, np.uint8)
+        self._request = np.zeros(3, np.int64)
         self._functions: list[Callable[[str], str]] = [words.unaccent, prepare_across_dots, fold_turkish]
         self._stemmers: dict[tuple[str, str], int] = {}
 
@@ -104,7 +106,9 @@ def convert_runs(cache, function, start, stop, to, translated):  # type: ignore[
 
     The runs of other characters than ASCII are the words. Write from ``to`` on, and return as `_convert_words` does.
     """
-    keys, at, end = translated.keys, start, to
+    keys = translated.keys
+    at = start
+    end = to
     if not _fits(to + 2 * (stop - start), translated):  # a run has at least one byte, and gains a separator
         return start, np.int64(NO_SPACE)
     while at < stop:
@@ -115,16 +119,21 @@ def convert_runs(cache, function, start, stop, to, translated):  # type: ignore[
     result, first = _convert_words(cache, function, to, end, translated)
     if first < 0 or not _fits(2 * first - result + stop - start, translated):
         return start, np.int64(NO_SPACE)
-    at, end = start, first
+    at = start
+    end = first
     # Interleave the ASCII text with the converted runs. Those that remain are in `keys[result:first]`.
     while at < stop:
         begin, after = find_run(keys, start, at, stop)
         for byte in keys[at:begin]:
             is_lowered = function == TO_PREPARED and _UPPER_A <= byte <= _UPPER_Z
-            keys[end], end = byte + 32 * is_lowered, end + 1
+            keys[end] = byte + 32 * is_lowered
+            end += 1
         while begin < after and keys[result] != _SEPARATOR:
-            keys[end], end, result = keys[result], end + 1, result + 1
-        at, result = after, result + 1
+            keys[end] = keys[result]
+            end += 1
+            result += 1
+        at = after
+        result += 1
     return first, end
 
 
@@ -137,27 +146,38 @@ def _convert_words(cache, function, start, stop, translated):  # type: ignore[no
         | words    | uncached words | their results | all results |
         start      stop             missing_stop    first         to
     """
-    keys, slots = translated.keys, cache.slots
+    keys = translated.keys
+    slots = cache.slots
     if not _fits(2 * stop - start, translated):
         return start, np.int64(NO_SPACE)
     missing_stop = first = _list_missing(slots, function, keys, start, stop)
     if missing_stop > stop:
-        cache.request[0], cache.request[1], cache.request[2] = function, stop, missing_stop
-        is_written, first = call_back(cache.callback), cache.request[2]
+        cache.request[0] = function
+        cache.request[1] = stop
+        cache.request[2] = missing_stop
+        is_written = call_back(cache.callback)
+        first = cache.request[2]
         if not (_fits(first, translated) and is_written):
             return start, np.int64(NO_SPACE)
-    at, fresh, to = start, missing_stop, first
+    at = start
+    fresh = missing_stop
+    to = first
     # The cache changes only after this loop, so the same words miss again, and `fresh` is the next one's result.
     while at < stop:
         slot, end = _find_slot(function, keys, at)
         if _holds(slots, slot, function, keys, at, end):
-            source, begin, length = slots, slot + _TEXT + end - at, np.int64(slots[slot + _RESULT_LENGTH])
+            source = slots
+            begin = slot + _TEXT + end - at
+            length = np.int64(slots[slot + _RESULT_LENGTH])
         else:
-            source, begin, length = keys, fresh, _find_slot(function, keys, fresh)[1] - fresh
+            source = keys
+            begin = fresh
+            length = _find_slot(function, keys, fresh)[1] - fresh
             fresh += length
         if not _fits(to + length, translated):
             return start, np.int64(NO_SPACE)
-        at, to = end, copy_bytes(source, begin, begin + length, keys, to)
+        at = end
+        to = copy_bytes(source, begin, begin + length, keys, to)
     _remember(slots, function, keys, stop, missing_stop)
     return first, to
 
@@ -189,9 +209,11 @@ def _remember(slots, function, keys, at, stop):  # type: ignore[no-untyped-def]
         result_end = _find_slot(function, keys, result)[1]
         if _TEXT + end - at + result_end - result <= _SLOT_BYTES:
             slots[slot + _FUNCTION] = function
-            slots[slot + _WORD_LENGTH], slots[slot + _RESULT_LENGTH] = end - at, result_end - result
+            slots[slot + _WORD_LENGTH] = end - at
+            slots[slot + _RESULT_LENGTH] = result_end - result
             copy_bytes(keys, result, result_end, slots, copy_bytes(keys, at, end, slots, slot + _TEXT))
-        at, result = end, result_end
+        at = end
+        result = result_end
 
 
 @inlined
@@ -199,7 +221,8 @@ def _find_slot(function, keys, at):  # type: ignore[no-untyped-def]
     """Return the offset of the slot for the word at a position, and the position after its separator."""
     code = function << 8
     while keys[at] != _SEPARATOR:
-        code, at = (code ^ np.int64(keys[at])) * _MULTIPLIER & 0xFFFFFFFF, at + 1
+        code = (code ^ np.int64(keys[at])) * _MULTIPLIER & 0xFFFFFFFF
+        at += 1
     return ((code ^ code >> SLOT_BITS) & (1 << SLOT_BITS) - 1) * _SLOT_BYTES, at + 1
 
 
