@@ -11,6 +11,7 @@
 ## Longer tests
 ##   make test-long      run the other tests of CI (some need Chromium or SeaweedFS)
 ##   make test-all       run all tests of CI, and the exhaustive repetitions: all engines, bounds checks, benchmarks
+##   make coverage       run the tests of CI, and report line coverage by package and the unreached functions
 ##   make faults         inject N=50 faults into a job under load, and count lost, duplicated and wrong notifications
 ##   make soak           run a job under subscription churn for MINUTES=10, and report latency, memory, files and errors
 ##   make fuzz           fuzz the decoders for MINUTES=10
@@ -64,7 +65,7 @@ WORKERS ?= 3
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n $(WORKERS) --no-loadscope-reorder -rfEs
 
-.PHONY: help release-check cluster-test demo console setup wheel test test-long test-all test-fast upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
+.PHONY: help release-check cluster-test demo console setup wheel test test-long test-all test-fast coverage upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
 
 help:
 	@sed -En 's/^## ?//p' Makefile
@@ -92,6 +93,9 @@ test-all: setup
 
 test-fast: $(VENV)/.has-kernels
 	$(PYTEST) --fast $(ARGS)
+
+coverage: setup
+	$(BIN)/python -m tests.line_coverage.run $(PYTEST) -m "not exhaustive" --examples 20 $(ARGS)
 
 wheel: $(VENV)/.has-demo
 	@$(BIN)/python deploy/build_wheel.py $(ARGS)
