@@ -188,15 +188,19 @@ class EventBlock:
         A copy with other events or terms must name the ``only_caches`` that still hold. It is a plain `EventBlock`,
         without derived results or pooled buffers. Neither kind calls the constructor, which is slow for one event.
         """
-        known = vars(self)
+        known = self.__dict__
         if only_caches is None:
             block = object.__new__(type(self))
-            vars(block).update(known, columns=self.columns, used_families=self.used_families, **changes)
+            changes = {**known, "columns": self.columns, "used_families": self.used_families, **changes}
         else:
             block = object.__new__(EventBlock)
-            data = {name: getattr(self, name) for name in _FIELDS if name not in changes}
-            caches = {name: known[name] for name in only_caches if name in known}
-            vars(block).update(data | caches | changes)
+            for name in _FIELDS:
+                if name not in changes:
+                    changes[name] = getattr(self, name)
+            for name in only_caches:
+                if name in known:
+                    changes.setdefault(name, known[name])
+        object.__setattr__(block, "__dict__", changes)
         return block
 
     def part(self, start: int, stop: int) -> EventBlock:
