@@ -11,7 +11,7 @@ import pytest
 from fastavro import _read_py
 from uvicorn.protocols.http import h11_impl
 
-from tocsin.schemas.codecs.avro_schemas import RegistryReaders, reader_of
+from tocsin.schemas.codecs.avro_schemas import RegistryReaders, bundled_schema, reader_of
 from tocsin.schemas.state_errors import DependencyError
 from tocsin.stream.apps.cli import main
 
@@ -55,6 +55,8 @@ def test_only_a_schema_that_needs_the_guarded_reader_fails_and_no_record_is_blam
     if read_data is not None:
         monkeypatch.setattr(_read_py, "read_data", read_data, raising=False)
     assert reader_of({"type": "array", "items": "int"}).read(b"\x02\x06\x00", "event") == [3]
+    for name in ("event", "subscription", "notification", "event_notification"):
+        assert reader_of(bundled_schema(f"{name}.avsc")).name
     text = json.dumps({"type": "array", "items": "null"})
     registered = SimpleNamespace(schema_type="AVRO", schema_str=text, references=())
     with pytest.raises(DependencyError, match="install an earlier fastavro"):

@@ -6,13 +6,14 @@ import glob
 import os
 import sys
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from tocsin.index.segments.storage.cache_folder import cache_folder
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.base.jvm.jars import connector_jars
+from tocsin.stream.base.jvm.jars import connector_jars, jar_folder
 from tocsin.stream.base.jvm.spark_home import spark_home
 from tocsin.stream.base.jvm.token_handler import RELOCATION, token_handler_jars
 from tocsin.stream.kafka.clients import spark_options
@@ -55,6 +56,8 @@ def missing_jars(settings: Settings) -> list[Path]:
         connector = connector_jars(without=provided)
     else:  # a vendor's build or an assembly, which may have renamed the classes of its dependencies
         connector = []
+    if "oauth_cb" in settings.kafka.client and not has_jvm():
+        jar_folder()  # Spark's launcher cannot take some paths that a running JVM can
     return [*connector, *token_handler_jars(settings, provided)]
 
 
@@ -89,7 +92,8 @@ def _class_path(conf: Mapping[str, str]) -> Iterator[Path]:
     inherited = None if is_local(conf["spark.master"]) else os.environ.get("SPARK_HOME")
     yield from (spark_home(inherited) / "jars").glob("*.jar")
     for path in map(Path, filter(None, conf.get("spark.driver.extraClassPath", "").split(os.pathsep))):
-        yield from path.parent.glob("*.jar") if path.name == "*" else filter(Path.exists, [path])  # these are no URIs
+        with suppress(OSError):  # Java skips an entry that it cannot read, and takes none for a URI
+            yield from path.parent.glob("*.jar") if path.name == "*" else filter(Path.exists, [path])
     for entry in filter(None, map(str.strip, conf.get("spark.jars", "").split(","))):
         if urlsplit(entry).scheme in ("", "file", "local"):
             yield from map(Path, glob.glob(str(_path_of(entry))))  # noqa: PTH207 (pathlib takes no absolute pattern)

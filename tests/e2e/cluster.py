@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import signal
@@ -25,7 +26,10 @@ HOST = "127.0.0.1"
 PATIENCE = 60.0
 STOP_SECONDS = 10.0
 
-JAVA_OPTIONS = " ".join(("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", *archive_options()))
+ARCHIVE_OPTIONS = [json.dumps(option, ensure_ascii=False) for option in archive_options()]
+"""In double quotes, because an executor's options take a backslash for an escape only there."""
+
+JAVA_OPTIONS = " ".join(("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", *ARCHIVE_OPTIONS))
 """The driver's options for a fast start, for the cluster's other JVMs."""
 
 TWO_EXECUTORS = {

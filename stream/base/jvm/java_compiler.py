@@ -16,11 +16,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE
+from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE, cache_folder
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.base.config.log_files import tail
-from tocsin.stream.base.jvm.jars import jar_folder
+from tocsin.stream.base.jvm.environment import java_environment
 from tocsin.stream.base.jvm.java import java_executable
 from tocsin.stream.base.jvm.spark_home import spark_home
 
@@ -33,8 +33,8 @@ class CompileError(TocsinError):
 
 
 def cached_jar(name: str, source: str) -> Path:
-    """Return the place of the jar for a source, whether or not it exists; raises like `jar_folder`."""
-    return jar_folder() / f"tocsin-{name}-{hashlib.sha256(source.encode()).hexdigest()[:16]}.jar"
+    """Return the place of the jar for a source, whether or not it exists."""
+    return cache_folder() / "jars" / f"tocsin-{name}-{hashlib.sha256(source.encode()).hexdigest()[:16]}.jar"
 
 
 def needs_build(jar: Path) -> bool:
@@ -73,7 +73,7 @@ def build_jar(jar: Path, file_name: str, source: str, libraries: Sequence[Path],
             file.write_text(source)
             arguments = ["-classpath", os.pathsep.join(map(str, libraries)), "-d", str(classes), str(file)]
             command = [str(java_executable()), "-cp", compiler, COMPILER, *arguments]
-            done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
+            done = subprocess.run(command, env=java_environment(), capture_output=True, errors="replace", check=False)
             if done.returncode:
                 raise CompileError(f"cannot compile {file_name}: {tail(done.stdout + done.stderr)}")
             Path(shutil.make_archive(str(classes), "zip", classes)).replace(jar)

@@ -14,6 +14,7 @@ from tests.e2e.cluster import TWO_EXECUTORS, StandaloneCluster
 from tests.e2e.untidy_machine import AWKWARD
 from tocsin.index.primitives.jit.marker import is_marked
 from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm.file_system import FILE_SYSTEM
 from tocsin.stream.base.jvm.jars import connector_jars
@@ -39,9 +40,9 @@ def jars():
 
 @pytest.fixture
 def empty_cache(jars, monkeypatch, tmp_path):
-    """Another cache, so that ``jars`` count as the platform's."""
-    monkeypatch.setenv(CACHE_VARIABLE, str(tmp_path / "cache"))
-    return tmp_path / "cache"
+    """Another cache, so that ``jars`` count as the platform's. Spark's launcher could take no jar from it."""
+    monkeypatch.setenv(CACHE_VARIABLE, str(tmp_path / "cache [a,b]"))
+    return tmp_path / "cache [a,b]"
 
 
 @pytest.fixture
@@ -66,6 +67,17 @@ def test_a_class_path_is_not_read_as_uris_or_patterns(jars, empty_cache, before_
     (folder := tmp_path / f"{AWKWARD} [a,b]").symlink_to(jars[0].parent)
     for entries in ([f"{folder}/*"], [f"{folder}/{jar.name}" for jar in jars]):
         assert missing(f"spark.driver.extraClassPath={os.pathsep.join(entries)}") == []
+
+
+def test_an_unreadable_entry_of_the_class_path_is_skipped(jars, empty_cache, before_launch):
+    closed = "/" + "x" * 300  # no mode would keep root from reading
+    assert missing(f"spark.driver.extraClassPath={closed}/a.jar:{closed}/*:{jars[0].parent}/*") == []
+
+
+def test_no_token_handler_is_built_where_the_launcher_cannot_take_it(jars, empty_cache, before_launch):
+    with pytest.raises(TocsinError, match="because the path contains"):
+        missing(CALLBACK, f"spark.driver.extraClassPath={jars[0].parent}/*")
+    assert not empty_cache.exists()
 
 
 def test_a_connector_in_spark_home_counts_only_on_a_cluster(jars, before_launch, monkeypatch, tmp_path):

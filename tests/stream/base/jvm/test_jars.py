@@ -135,7 +135,8 @@ def test_a_damaged_jar_of_tocsins_is_built_again(tmp_path, monkeypatch, caplog, 
     provided = {jar.name.rpartition("-")[0]: jar for jar in jars.connector_jars()}
     build = file_system_jar if name == "CheckpointFileSystem" else lambda: token_handler_jars(settings, provided)[0]
     intact = build()
-    monkeypatch.setenv("TOCSIN_CACHE_DIR", str(tmp_path / """it's "100%" mine"""))
+    monkeypatch.setenv("TOCSIN_CACHE_DIR", str(tmp_path / """it's "100%" café"""))
+    monkeypatch.setenv("LC_ALL", "C")
     jar = jars.jar_folder() / intact.name
     jar.parent.mkdir(parents=True)
     jar.write_bytes(intact.read_bytes())
