@@ -43,6 +43,9 @@ class TaskReport(msgspec.Struct):
     daemon: int = 0
 
 
+_decoder = msgspec.msgpack.Decoder(TaskReport)
+
+
 class MeteredInput(Iterator[pa.RecordBatch]):
     """A task's Kafka records. Its ``report`` covers those that have been read."""
 
@@ -88,4 +91,4 @@ class MeteredInput(Iterator[pa.RecordBatch]):
 
 def reports_of(results: Sequence[pa.RecordBatch]) -> list[TaskReport]:
     """Return the reports among some rows, in order."""
-    return [msgspec.msgpack.decode(value, type=TaskReport) for value in rows.values_of(results, Kind.REPORT)]
+    return [_decoder.decode(value) for value in rows.values_of(results, Kind.REPORT)]
