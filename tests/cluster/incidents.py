@@ -118,7 +118,8 @@ class Incidents:
         job = self._job
         assert job.stop() == 0
         worker = self._deployment.add_worker(**{failpoints.VARIABLE: str(job.folder / "failpoint")})
-        self._start([*with_forced_splits(self._command), "--set=job.commit=tasks"], TOCSIN_PORTABLE="1")
+        portable = os.environ.get("TOCSIN_PORTABLE", "1")  # the wrapper imports kernels before the command can set it
+        self._start([*with_forced_splits(self._command), "--set=job.commit=tasks"], TOCSIN_PORTABLE=portable)
         self._await_matching(worker)
         self._load.client.await_committed(job.events_group, job.topics.events)
         spark_log = Path(job.settings.job.log_file)
