@@ -12,6 +12,9 @@ if TYPE_CHECKING:
 TARGET_SECONDS = 2.0
 """Long enough to amortize Spark's fixed cost per micro-batch, and short enough to finish during a shutdown."""
 
+SHUFFLED_SECONDS = 4.0
+"""The target if pieces are shuffled to tasks that commit. The second stage doubles the fixed cost."""
+
 SECONDS_PER_TASK, MAX_SECONDS = 0.025, 20.0
 """The driver spends several milliseconds on each task, so many tasks get a longer target, up to a maximum."""
 
@@ -24,9 +27,9 @@ STALL_DIVISOR = 4
 """A micro-batch that has stalled is repeated with this many times fewer events."""
 
 
-def next_limit(events: int, seconds: float, tasks: int = 1) -> int:
+def next_limit(events: int, seconds: float, tasks: int = 1, is_shuffled: bool = False) -> int:
     """Return the number of events that would take the target time at the rate of the last micro-batch."""
-    target = min(max(TARGET_SECONDS, SECONDS_PER_TASK * tasks), MAX_SECONDS)
+    target = min(max(SHUFFLED_SECONDS if is_shuffled else TARGET_SECONDS, SECONDS_PER_TASK * tasks), MAX_SECONDS)
     return min(max(int(events * target / max(seconds, 1e-3)), MIN_EVENTS), MAX_EVENTS)
 
 
@@ -53,9 +56,9 @@ class BatchSize:
         """Start adapting a query that was started with `limit`."""
         self._query = query
 
-    def observe(self, events: int, seconds: float, tasks: int = 1) -> None:
+    def observe(self, events: int, seconds: float, tasks: int = 1, is_shuffled: bool = False) -> None:
         """Set the next micro-batch's limit from the size and duration of this one. Call it from the batch function."""
-        limit = self._fixed or next_limit(events, seconds, tasks)
+        limit = self._fixed or next_limit(events, seconds, tasks, is_shuffled)
         if self.limit < self._lowest_normal:
             limit = min(limit, max(self.limit, int(events * self._safe_seconds / max(seconds, 1e-3))))
         if self._query is not None and limit != self.limit and set_read_limit(self._query, limit):

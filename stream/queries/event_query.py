@@ -95,13 +95,15 @@ class EventBatches(QueryBatches):
 
         seconds, counts = (perf_counter_ns() - waited) / 1e9, rows.total_counts(results)
         matched = waited + round(1e9 * (seconds - committed.seconds))
-        self.size.observe(events, seconds, pieces or count_tasks(start, end, task.shards))
+        writing = {} if self.tasks is None else writing_seconds(results)
+        tasks = pieces or count_tasks(start, end, task.shards)
+        self.size.observe(events, seconds, tasks, is_shuffled=bool(pieces and writing))
         self.planner.observe(counts, start, end)
         sizes = range_sizes(start, end)
         load = BatchLoad(
             sizes=sizes,
             tasks=reports_of(results) if task.shards == 1 else estimate_shard_reports(counts, sizes, task.shards),
-            writing={} if self.tasks is None else writing_seconds(results),
+            writing=writing,
             seconds=seconds,
             cores=count_cores(frame.sparkSession),
             is_backlog=is_full and not self.output.budget.recent_cause,

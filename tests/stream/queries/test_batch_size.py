@@ -29,6 +29,10 @@ def test_the_limit_follows_the_throughput_within_its_bounds(events, seconds, lim
     assert next_limit(events, seconds) == limit
 
 
+def test_a_shuffled_micro_batch_takes_twice_the_time():
+    assert next_limit(50_000, 2.0, 16, is_shuffled=True) == 100_000
+
+
 @pytest.mark.parametrize(("tasks", "seconds"), [(16, 2.0), (256, 6.4), (4_000, 20.0)])
 def test_the_fixed_cost_of_many_tasks_does_not_shrink_the_limit(tasks, seconds):
     events, fixed = MIN_EVENTS, min(0.012 * tasks, 10)
