@@ -67,6 +67,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     require_folder()
     figures = read_figures() if options.report else _measure(options.scale, options.only, options.resume)
     sections = format_sections(figures) | format_scaling(read_scaling(_find_stored(scaling.FILE)))
+    sections |= backlogs.format_simulation(_find_stored(backlogs.FILE))
     draw_chart(figures, RESULTS / "peers.png")
     if VARIABLE in os.environ:
         print(*sections.values(), sep="\n")

@@ -6,6 +6,7 @@ from benchmarks.figures import run
 from benchmarks.figures.pages import PAGES, fill_page
 from benchmarks.figures.results import JOB, LIBRARY, PARTS, Figures, Setting, read_figures
 from benchmarks.figures.tables import format_sections
+from benchmarks.scaling.backlogs import format_simulation
 from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import VARIABLE, write_json
@@ -18,6 +19,7 @@ STORED = ROOT / "benchmarks" / "results" / "figures.json"
 def test_the_pages_have_every_table_of_the_stored_run():
     figures = read_figures(STORED)
     sections = format_sections(figures) | format_scaling(read_scaling(STORED.with_name("scaling.json")))
+    sections |= format_simulation(STORED.with_name("simulated-backlogs.json"))
     pages = [page.read_text(encoding="utf-8") for page in PAGES]
     assert [figures.settings[part].scale for part in PARTS] == [1, 1]
     assert [fill_page(page, sections) for page in pages] == pages
