@@ -270,6 +270,11 @@ def serve_workers(wrap: Callable[[Any], Any]) -> None:
     daemon.manager()
 
 
+def execution_of(query: StreamingQuery) -> Any:
+    """Return the JVM's ``StreamExecution`` of a query."""
+    return query._jsq.streamingQuery()
+
+
 def set_read_limit(query: StreamingQuery, limit: int) -> bool:
     """Replace the limit that Spark derived from ``maxOffsetsPerTrigger``, and return whether that worked.
 
@@ -279,7 +284,7 @@ def set_read_limit(query: StreamingQuery, limit: int) -> bool:
     with optional_hook("micro-batches keep their first size, so a backlog takes longer; set job.max_events_per_batch"):
         jvm = connect_gateway().jvm
         rows = getattr(jvm, "org.apache.spark.sql.connector.read.streaming.ReadLimit").maxRows(limit)
-        execution = query._jsq.streamingQuery()
+        execution = execution_of(query)
         limits = execution.uniqueSources()
         getattr(execution, "uniqueSources_$eq")(limits.updated(limits.head()._1(), rows))
         return True

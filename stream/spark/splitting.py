@@ -8,6 +8,7 @@ from tocsin.stream.spark.shims import (
     PERIODIC_GC,
     connect_gateway,
     declared_field,
+    execution_of,
     optional_hook,
     scala_context,
     shuffle_cleanup,
@@ -49,7 +50,7 @@ def set_piece_size(query: StreamingQuery, offsets: int | None) -> bool:
     The public option is fixed when the query starts. Only the last call here has an effect, so a failure has none.
     """
     with optional_hook(_NO_SPLITS):
-        reader = query._jsq.streamingQuery().uniqueSources().head()._1().kafkaOffsetReader()
+        reader = execution_of(query).uniqueSources().head()._1().kafkaOffsetReader()
         options_of = getattr(connect_gateway().jvm, "org.apache.spark.sql.util.CaseInsensitiveStringMap")
         options = options_of({} if offsets is None else {"maxRecordsPerPartition": str(offsets)})
         factory = reader.getClass().getClassLoader().loadClass(_CALCULATOR).getField("MODULE$").get(None)

@@ -126,7 +126,8 @@ class RemoteJob(Following):
                 self._rows = list(function(iter([batch])))
             return SimpleNamespace(toArrow=partial(pa.Table.from_batches, self._rows))
 
-        self.events(SimpleNamespace(mapInArrow=run), number)
+        session = SimpleNamespace(sparkContext=SimpleNamespace(defaultParallelism=1))
+        self.events(SimpleNamespace(mapInArrow=run, sparkSession=session), number)
         found = rows.values_of(list(unpack(self._rows)), rows.Kind.NOTIFICATION)
         return sorted(json.loads(value)["subscription"] for value in found)
 

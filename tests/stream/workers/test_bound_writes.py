@@ -39,7 +39,9 @@ def index(folder, **changes):
     found = list(indexer.index_records(task, iter(BATCHES)))
     parts = list(map(indexer.partition_decoder.decode, rows.values_of(found, rows.Kind.SEGMENT)))
     contents = [part.segment and Segment.open(folder, part.segment.name).rows.subscriptions() for part in parts]
-    others = [tuple(row.values()) for batch in found for row in batch.to_pylist() if row["kind"] != rows.Kind.SEGMENT]
+    apart = rows.Kind.SEGMENT, rows.Kind.COUNTS
+    others = [tuple(row.values()) for batch in found for row in batch.to_pylist() if row["kind"] not in apart]
+    others.append(msgspec.structs.replace(rows.total_counts(found), index_ns=0))  # a time differs in every run
     return contents, [msgspec.structs.replace(part, segment=None) for part in parts], sorted(others, key=repr)
 
 
