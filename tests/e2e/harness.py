@@ -68,8 +68,14 @@ def quiet(bootstrap: str) -> dict[str, Any]:
 
 
 def set_topic_config(bootstrap: str, topic: str, name: str, value: str) -> None:
-    """Change a topic's configuration and wait until the broker reports the new value."""
+    """Change a topic's configuration and wait until the broker has applied it."""
     admin = AdminClient({"bootstrap.servers": bootstrap})
+    _alter_topic(admin, topic, name, value)
+    # A broker reports a change before its logs apply it, but it finishes that before it reports the next change.
+    _alter_topic(admin, topic, "flush.messages", str(time.time_ns()))  # as far out of reach as the default
+
+
+def _alter_topic(admin: AdminClient, topic: str, name: str, value: str) -> None:
     entry = ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET)
     resource = ConfigResource(ResourceType.TOPIC, topic, incremental_configs=[entry])
     admin.incremental_alter_configs([resource])[resource].result(30)
