@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 pytest_plugins = ["tests.support.isolation"]
-pytest.register_assert_rewrite("tests.support.stream.client_contract")
+pytest.register_assert_rewrite("tests.support.index", "tests.support.schemas", "tests.support.stream")
 
 # A busy machine or kernel compilation must not fail a test.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -7,33 +7,19 @@ import re
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any
 
 import pytest
-import typer.main
-import yaml
 from packaging.requirements import Requirement
 
+from tests.support.deployment_files import COMPOSE, DOCKERFILE, ROOT, parse
 from tocsin._distribution import VERSION
 from tocsin.index.segments.storage.cache_folder import CACHE_VARIABLE
-from tocsin.stream.apps.cli.command_table import app
 from tocsin.stream.apps.server.access import TOKEN_VARIABLE, Access
 from tocsin.stream.base.config.settings import load_settings
 
-ROOT = Path(__file__).parent.parent
-COMPOSE: dict[str, Any] = yaml.safe_load((ROOT / "docker-compose.yml").read_text())
-DOCKERFILE = (ROOT / "deploy" / "Dockerfile").read_text()
 SERVICES = sorted(COMPOSE["services"])
 OWN = sorted(name for name, service in COMPOSE["services"].items() if service["image"].startswith("tocsin:"))
 PINNED = re.compile(r"[\w./-]+:\d+\.\d+\.\d+[\w.-]*")
-
-
-def parse(arguments: list[str]) -> tuple[str, dict[str, Any], dict[str, Any]]:
-    """Parse a command line without running it: the command's name, its group's options and its own."""
-    group: Any = typer.main.get_command(app)
-    context = group.make_context("tocsin", list(arguments))
-    name, command, rest = group.resolve_command(context, [*context._protected_args, *context.args])
-    return name, context.params, command.make_context(name, rest, parent=context).params
 
 
 def test_the_compose_file_has_a_broker_a_one_shot_for_the_topics_the_job_and_the_server() -> None:

@@ -7,7 +7,7 @@ import pytest
 import trustme
 import yaml
 
-from tests.test_deploy import COMPOSE, DOCKERFILE, parse
+from tests.support.deployment_files import COMPOSE, DOCKERFILE, parse
 from tocsin.stream.apps.server.access import TOKEN_VARIABLE, Access
 from tocsin.stream.base.common.stop import STOP_SECONDS
 from tocsin.stream.base.config.settings import load_settings

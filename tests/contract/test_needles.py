@@ -6,9 +6,9 @@ import random
 import pytest
 
 from tests.contract.support import expected, numbered, rows
-from tests.contract.test_stand_ins import literal
-from tests.contract.test_two_phases import opened, scanned
+from tests.support.index.block_matching import opened, scanned
 from tests.support.planning import planned
+from tests.support.schemas.source_text import literal
 from tests.support.seeds import seeds
 from tocsin import Matcher
 from tocsin.index.contract.form import CONTAINS

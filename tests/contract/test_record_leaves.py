@@ -13,7 +13,7 @@ import pytest
 
 from tests.contract.support import BLOCK, ENGINES, agree, expected, expressible, numbered, opened, rows
 from tests.fuzz.draw_records import RecordDraw
-from tests.schemas.filters.test_docs_examples import event_of, examples
+from tests.support.schemas.filter_examples import event_of, examples
 from tocsin import Matcher
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.translation.side_indexes import nested, truths

@@ -5,8 +5,8 @@ import random
 import pytest
 
 from tests.contract.support import rows
-from tests.contract.test_survivors import COSTLY, check, draw_record
-from tests.contract.test_two_phases import opened, scanned
+from tests.support.index.block_matching import check, opened, scanned
+from tests.support.index.costly_filters import COSTLY, draw_record
 from tests.support.planning import planned
 from tests.support.seeds import seeds
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, HITS, REQUESTS

@@ -7,8 +7,8 @@ from unittest.mock import patch
 import pytest
 
 from tests.contract.support import expected, rows
-from tests.contract.test_two_phases import opened, scanned
 from tests.fuzz.draw_records import RecordDraw
+from tests.support.index.block_matching import opened, scanned
 from tests.support.planning import planned
 from tests.support.seeds import seeds
 from tocsin.index.engines.block.engine import BlockEngine

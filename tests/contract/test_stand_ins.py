@@ -9,8 +9,9 @@ from unittest.mock import Mock
 import pytest
 
 from tests.contract.support import expected, numbered, rows
-from tests.contract.test_two_phases import opened, scanned
+from tests.support.index.block_matching import opened, scanned
 from tests.support.planning import planned
+from tests.support.schemas.source_text import literal
 from tests.support.seeds import seeds
 from tocsin import Matcher
 from tocsin.index.engines.block.engine import BlockEngine
@@ -61,10 +62,6 @@ NUMBER_TESTS = (
     *("floor(n) + ceil(m / {c}) >= 2", "n * (m + k * 2) exists", "n + 1 = 9007199254740994", "* = 2", "o.* > 1"),
     *("n < field(m)", "n >= field(o.p.r)", "n = field(k)", "t contains field(o.u)", "lower(t) <= field(o.p.q)"),
 )
-
-
-def literal(text):
-    return "'" + text.replace("'", "''") + "'"
 
 
 class Draw:

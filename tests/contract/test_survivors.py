@@ -1,13 +1,13 @@
 """Costly predicates are decided only for the pairs that survive their guards, which changes no answer."""
 
-import json
 import random
 from unittest.mock import Mock
 
 import pytest
 
-from tests.contract.support import expected, numbered, rows
-from tests.contract.test_two_phases import opened, scanned
+from tests.contract.support import rows
+from tests.support.index.block_matching import check, opened, scanned
+from tests.support.index.costly_filters import COSTLY, draw_record
 from tests.support.planning import planned
 from tests.support.seeds import seeds
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, HITS, REQUESTS
@@ -17,39 +17,12 @@ from tocsin.index.engines.block.translation.guards import batches, derivation
 from tocsin.index.engines.block.translation.stand_ins import element_conditions
 from tocsin.index.engines.block.translation.strings import string_tests
 from tocsin.index.events import derived_texts
-from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.text.pattern_index import PatternIndex
-from tocsin.schemas.codecs.json_event import decode_event
-from tocsin.schemas.filters.parser import parse_filter
 
 CHEAP = (
     *["k = {k}"] * 12,
     *("k in ({k}, 7)", "k > {k}", "k != {k}", "t contains '{n}' and k = {k}", "lower(t) = 'x{n}'", "u exists"),
 )
-COSTLY = {
-    "plain elements": (
-        *("any a where (x > {n} and not y = {c})", "any a where (not x = {n} or y in (1, {c}))"),
-        *("any a where (not x exists and y < {c})", "any m where (@ > {n} and not @ = {c})"),
-        *("any a.b where (not z = {n} and z < {c})", "any a where (x in (0, 2, 4, 6, 8, 10, 12, {c}) and not b.z = 1)"),
-    ),
-    "other elements": (
-        *("any a where (x = {n} and any b where (not z = {c}))", "any a where (not x % {c} = 1)"),
-        *("any a where (x within ({n}, {c}))", "any a where (not s contains '{c}')", "any a where (not y = {c})"),
-    ),
-    "patterns": (
-        *("t matches 'X[0-{n}].*|{c}y'", "t matches '[A-Z][{n}-9].{{0,{c}}}'", "t glob 'X*{n}*' or t glob '?{c}*w'"),
-        *("upper(t) matches 'X{n}( W)?|{c}Y'", "s matches 'X[{n}-9]+|X{c}z'", "upper(t) = 'X{n}'"),
-    ),
-    "numbers": ("m % {c} in (0 ^2, 1 ^3)", "m * {c} + a.x > 20", "a.x * {c} - m / a.y in (2, 4 ^2)", "m + {c} > 12"),
-    "functions": ("substring(t, 1, {c}) in ('X1' ^2, 'X1 w')", "length(t) * {c} + a.x > 20", "length(t) % {c} = 2"),
-    "comparisons": ("m < field(a.x * {c})", "length(t) * {c} > field(m + a.y)", "substring(t, 1, {c}) = field(s)"),
-    "near": (
-        *("t has 'x{n}' within {c} words of 'w'", "s has 'x{n}' within {c} words of 'w'"),
-        "upper(t) has 'x{n}' within {c} words of 'w'",
-    ),
-    "points": ("p within {c}0 km of ({n}, 1)", "p within box (0, 0, 1.{c}, {n}.5)", "q within {c}0 km of (1, {n})"),
-    "counts": ("at least 2 of (m = {n}, m < field(a.x), a.y < {c}, u is explicit null)", "u is explicit null"),
-}
 SHAPES = (
     *["{0} and ({2})"] * 6,
     *("{0} and not ({2})", "({0} or {1}) and ({2})", "{0} and ({2}) or {1} and ({3})", "{0} and ({2} or {3})"),
@@ -62,40 +35,6 @@ def draw_filter(rng, costly, tenants):
         rng.choice(own).format(k=rng.randrange(tenants), n=rng.randrange(3), c=rng.randrange(2, 99)) for own in pools
     )
     return rng.choice(SHAPES if rng.random() < 0.98 else ("{2}", "not {0} and ({2})")).format(*tests)
-
-
-def draw_record(rng, tenants):
-    def some(draw):
-        return rng.choice((draw(), [draw() for _ in range(rng.randrange(4))]))
-
-    def draw_text():
-        return f"X{rng.randrange(3)}{rng.choice(('', ' w'))}"
-
-    def draw_element():
-        inner = some(lambda: {"z": rng.randrange(3)})
-        return without_some({"x": rng.randrange(4), "y": some(lambda: rng.randrange(3)), "b": inner, "s": draw_text()})
-
-    def draw_point():
-        return {"lat": rng.uniform(0, 2), "lon": rng.uniform(0, 2)}
-
-    def without_some(fields):
-        return {name: one for name, one in fields.items() if rng.random() < 0.9}
-
-    fields = {"k": rng.sample(range(tenants), rng.choice((1, 1, 2))), "t": some(draw_text), "s": draw_text()}
-    fields |= {"a": some(draw_element), "m": some(lambda: rng.choice((0, 1, 2, 6, 2.5, "x")))}
-    return without_some(fields | {"p": draw_point(), "q": some(draw_point), "u": rng.choice((1, None))})
-
-
-def check(filters, *blocks):
-    """Compare each block of records with the oracle, scanned and parsed. Return the number of matches."""
-    matcher, population, matches = opened(*filters), numbered(map(parse_filter, filters)), 0
-    for records in blocks:
-        events = [decode_event(json.dumps(record).encode()) for record in records]
-        wanted = expected(population, events)
-        assert rows(matcher, scanned(matcher, records)) == wanted, (filters, records)
-        assert rows(matcher, EventBlock.from_events(events)) == wanted, (filters, records)
-        matches += len(wanted)
-    return matches
 
 
 @pytest.mark.parametrize("kind", [*COSTLY, "all"])

@@ -8,7 +8,7 @@ import pytest
 
 import tocsin
 from tests.contract.support import agree
-from tests.index.updates.loading.test_loader import bind
+from tests.support.index.bound_templates import bind
 from tests.support.seeds import seeds
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription

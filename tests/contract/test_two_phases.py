@@ -8,21 +8,20 @@ import pytest
 
 from tests.contract.support import agree, numbered
 from tests.fuzz.draw_records import RecordDraw
+from tests.support.index.block_matching import opened, scanned
 from tests.support.planning import planned
 from tests.support.seeds import seeds
 from tocsin import Matcher
 from tocsin.index.api import event_decoder
-from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, HITS, REQUESTS
 from tocsin.index.engines.block.translation.guards import derivation as guards
 from tocsin.index.engines.block.translation.side_indexes import elements
 from tocsin.index.events.decoding import block_builder
-from tocsin.index.events.event_block import NO_TIME, EventBlock
+from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.expression import And, Not, Or
 from tocsin.schemas.filters.parser import parse_filter
-from tocsin.schemas.limits import DEFAULT_LIMITS
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.reference import oracle
 from tocsin.schemas.values import SCORE_SCALE
@@ -38,15 +37,6 @@ CHEAP = (
     *("k = 'a3'", "k in ('a3', 'b', 'c', 'd', 'e', 'f')", "i between 3 and 3.5", "upper_k = 'A3' and i >= 0"),
     *("lower(upper_k) = 'a3'", "k ends with '3'", "(k = 'a3' or i = 99)", "not i < 3 and not i > 3", "third exists"),
 )
-
-
-def scanned(matcher, records):
-    texts = [json.dumps(record).encode() for record in records]
-    return EventDecoder(matcher.projection, DEFAULT_LIMITS).decode_many(texts, np.full(len(texts), NO_TIME), 0)[1]
-
-
-def opened(*filters):
-    return BlockEngine().open(BlockEngine().build(numbered(map(parse_filter, filters))))
 
 
 @pytest.mark.parametrize("expensive", EXPENSIVE)

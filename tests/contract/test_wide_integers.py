@@ -7,7 +7,7 @@ import random
 import pytest
 
 from tests.contract.support import expected, numbered, rows
-from tests.contract.test_two_phases import opened, scanned
+from tests.support.index.block_matching import opened, scanned
 from tests.support.seeds import seeds
 from tocsin import Matcher
 from tocsin.index.events.event_block import EventBlock

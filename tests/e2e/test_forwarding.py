@@ -7,8 +7,8 @@ import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, quiet
-from tests.stream.kafka.test_output_topics import committed
 from tests.support.stream import scrape
+from tests.support.stream.committed_records import committed
 from tests.support.stream.routing import as_record, draw_records, expected_copies, subscriptions
 from tests.support.waiting import wait_for
 from tocsin.index.tools.live import open_version

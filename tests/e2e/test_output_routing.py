@@ -6,7 +6,7 @@ import signal
 from contextlib import closing
 
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
-from tests.stream.kafka.test_output_topics import committed
+from tests.support.stream.committed_records import committed
 from tests.support.waiting import wait_for
 from tocsin.stream.monitoring.counts.store import top_matches
 

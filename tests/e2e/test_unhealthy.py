@@ -9,9 +9,9 @@ import pytest
 
 from benchmarks.support import processes
 from tests.e2e.harness import PATIENCE
-from tests.e2e.test_standby import MATCHING, STANDING_BY, Pair
 from tests.support.stream.quota import set_fetch_quota
 from tests.support.stream.scrape import get, samples
+from tests.support.stream.standby_pair import MATCHING, STANDING_BY, Pair
 from tests.support.waiting import wait_for
 from tocsin.stream.base.common.lock import read_holder
 from tocsin.stream.kafka import clients

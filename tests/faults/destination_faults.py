@@ -18,7 +18,7 @@ from tests.e2e.harness import PATIENCE, quiet
 from tests.faults.cluster import NODES
 from tests.faults.forwarding import IDS, NUMBER, PASSING, SHARED_KEYS
 from tests.faults.world import ARMED_SECONDS, Unexplained
-from tests.stream.kafka.test_output_topics import committed
+from tests.support.stream.committed_records import committed
 from tests.support.stream.routing import as_record
 from tests.support.waiting import wait_for
 from tocsin.stream.kafka.partitioners import partition_of

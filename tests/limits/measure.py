@@ -10,8 +10,8 @@ from pathlib import Path
 import pyarrow as pa
 
 from tests.limits.cases import CASES
-from tests.stream.workers.test_record_headers import matched, task_for
 from tests.support.stream.worker_records import records
+from tests.support.stream.worker_tasks import matched, task_for
 from tocsin import Matcher, ValidationError
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.json_event import decode_event

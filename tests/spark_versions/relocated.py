@@ -10,7 +10,7 @@ import pytest
 
 from tests.e2e.exchange import Exchange
 from tests.e2e.harness import JobUnderTest, Topics, started
-from tests.e2e.test_oauth import callback, kafka, oidc, provider  # noqa: F401 (fixtures)
+from tests.support.stream.oauth_fixtures import callback, kafka, oidc, provider  # noqa: F401 (fixtures)
 from tocsin.stream.base.jvm.jars import connector_jars
 
 TEXT, LONG, DOUBLE = 1, 5, 6

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.index.segments.storage.test_golden import (  # noqa: F401 (pytest collects them)
+from tests.support.index.golden import write
+from tests.support.index.golden_contract import (  # noqa: F401 (pytest collects them)
     test_the_directory_accepts_updates_and_merges,
     test_the_files_are_intact_and_the_invariants_hold,
     test_the_latest_version_gives_the_recorded_matches,
     test_the_pinned_version_gives_the_recorded_matches,
     test_the_statistics_are_readable,
 )
-from tests.support.index.golden import write
 from tocsin.index.segments.storage.directory import IndexDirectory
 
 

@@ -6,7 +6,6 @@ import random
 import re
 from collections import Counter
 from datetime import timedelta
-from pathlib import Path
 
 import pytest
 
@@ -17,7 +16,7 @@ from tests.support.alert_workload import (
     random_scope,
     vary_policy,
 )
-from tests.support.index.alert_pair import Both, at, check_timeline, find_timelines
+from tests.support.index.alert_pair import Both, at
 from tests.support.index.golden import DATA, SAVED_PREFIX, START, SUMS_PREFIX
 from tocsin import Alert, Incident, Match, Matcher, TocsinError, ValidationError
 from tocsin.index.alerts.steady_runs import MIN_MEMBERS
@@ -26,9 +25,6 @@ from tocsin.index.segments.manifest import latest
 from tocsin.index.updates.rebuilds.compaction import stats_of
 from tocsin.index.updates.rebuilds.merge import merge
 from tocsin.index.updates.rebuilds.merge_policy import plan_forced_merge
-
-PAGE = (Path(__file__).parents[3] / "docs" / "alerts.md").read_text()
-TIMELINES = find_timelines(PAGE)
 
 # Numbers are minutes and letters are keys. "!" marks an event that does not match, ":x" is the value of the attribute
 # v, and "@" moves the clock. The results are firing (F), silent (S), resolved (R) or nothing (-).
@@ -83,21 +79,9 @@ def with_policy(policy, **fields):
     return both
 
 
-@pytest.mark.parametrize(("subscription", "table"), TIMELINES, ids=range(len(TIMELINES)))
-def test_a_timeline_of_the_page(subscription, table):
-    check_timeline(subscription, table)
-
-
 @pytest.mark.parametrize(("policy", "steps", "results"), EXAMPLES)
 def test_a_sequence_of_events(policy, steps, results):
     assert play(with_policy(json.loads(policy)), steps) == results
-
-
-def test_the_python_example_of_the_page():
-    (code,) = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
-    checked, count = re.subn(r"^(.*)\n# (.*)$", r"assert (\1) == \2", code, flags=re.MULTILINE)
-    assert count == 2
-    exec(checked, {})
 
 
 @pytest.mark.parametrize(

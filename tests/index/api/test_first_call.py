@@ -13,8 +13,8 @@ import numpy as np
 import pytest
 from typer.testing import CliRunner
 
-from tests.contract.test_routes import PREDICATE_EXAMPLES
 from tests.support.alert_workload import random_event, random_filter, random_policy, vary_policy
+from tests.support.leaf_examples import PREDICATE_EXAMPLES
 from tests.support.seeds import seeds
 from tocsin import Matcher, ValidationError
 from tocsin.index.api import oracle_search, searchable_set

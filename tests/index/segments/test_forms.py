@@ -11,8 +11,8 @@ import pytest
 
 from tests.contract.support import expected, rows
 from tests.fuzz.run import draw_trial
-from tests.index.engines.block.building.compiler.test_access_sets import observed
 from tests.support.alert_workload import random_filter, random_policy
+from tests.support.index.event_statistics import observed
 from tests.support.index.golden import DATA, PREFIX
 from tests.support.seeds import seeds
 from tocsin import Matcher

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from hypothesis import given
 
-from tests.schemas.codecs.test_deep_trees import NEST, nested, same
+from tests.support.deep import NEST, nested, same
 from tests.support.strategies import rich_expressions
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock

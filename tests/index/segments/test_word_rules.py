@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import shutil
-from contextlib import contextmanager
 from unittest import mock
 
 import pytest
 
 from tests.support.index.golden import DATA, PREFIX, START
+from tests.support.schemas.without_stemmer import without_pystemmer
 from tocsin import Matcher
 from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.engines.block.engine import BlockEngine
@@ -21,7 +21,6 @@ from tocsin.index.segments.storage.array_file import FORMAT
 from tocsin.index.updates.rebuilds.compaction import compact, due_merges, stats_of
 from tocsin.index.updates.rebuilds.merge import merge
 from tocsin.index.updates.rebuilds.merge_policy import plan_forced_merge
-from tocsin.schemas.codecs import wire_subscription
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions import analysis, stems, word_parts, words
@@ -114,18 +113,6 @@ STEMMED = {
     "paired": "length(t) / length(stem(t, 'english')) = 9",
     "nested": "not at least 1 of (stem(t, 'english') has 'flats', t = 'x')",
 }
-
-
-@contextmanager
-def without_pystemmer():
-    stems._stem_word.cache_clear()
-    wire_subscription._filter_cache.cache_clear()
-    with (
-        mock.patch.dict("sys.modules", Stemmer=None),
-        mock.patch.object(stems, "_package", stems._package.__wrapped__),
-        mock.patch.object(stems, "_STEMMERS", stems._Stemmers()),
-    ):
-        yield
 
 
 @pytest.fixture

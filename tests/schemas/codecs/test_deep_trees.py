@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -11,49 +10,19 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from tests.support.deep import NEST, nested, same
 from tests.support.strategies import rich_expressions
 from tocsin.schemas.codecs.avro_codec import AvroSubscriptionDecoder, encode_subscription_avro
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.codecs.json_deep import JsonSyntaxError, TooDeepError, decode_deep
 from tocsin.schemas.codecs.wire_expression import _pieces, encode_expression, expression_of
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Derive, Exists, Expression, In, Not, NotIn, Or
+from tocsin.schemas.expression import Derive, Exists, Expression
 from tocsin.schemas.filters.parser import format_filter, parse_filter
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Subscription
 
 DEEP = Limits(depth=2_000)
-NEST: dict[str, Callable[[Expression], Expression]] = {
-    "not": Not,
-    "and": lambda node: And((node,)),
-    "or": lambda node: Or((Exists("x"), node, In("y", (1,), (0.5,)))),
-}
-
-
-def nested(levels: int, kind: str) -> Expression:
-    """Return a tree of nested connectives; the kind "mixed" cycles through all three."""
-    tree: Expression = NotIn("a", ("x", 1.5), True)
-    for level in range(levels):
-        tree = NEST[tuple(NEST)[level % 3] if kind == "mixed" else kind](tree)
-    return tree
-
-
-def same(a: Expression, b: Expression) -> bool:
-    """Compare two trees without recursion."""
-    pending: list[tuple[Any, Any]] = [(a, b)]
-    while pending:
-        x, y = pending.pop()
-        if type(x) is not type(y):
-            return False
-        if isinstance(x, And | Or):
-            if len(x.args) != len(y.args):
-                return False
-            pending += zip(x.args, y.args, strict=True)
-        elif isinstance(x, Not):
-            pending.append((x.arg, y.arg))
-        elif repr(x) != repr(y):
-            return False
-    return True
 
 
 @pytest.mark.parametrize("kind", [*NEST, "mixed"])

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.schemas.codecs.test_json_subscriptions import encoded
+from tests.support.schemas.source_text import encoded
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Exists

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.schemas.source_text import encoded
 from tocsin.schemas.codecs.json_codec import decode_id, decode_subscription, encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Exists, Expression, In, Or, Range
@@ -17,10 +18,6 @@ from tocsin.schemas.validation.check import Limits
 pytestmark = pytest.mark.core
 
 A = {"op": "exists", "attribute": "a"}
-
-
-def encoded(record: Any) -> bytes:
-    return record if isinstance(record, bytes) else json.dumps(record).encode()
 
 
 def test_every_field_is_decoded() -> None:

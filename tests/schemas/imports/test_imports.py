@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -197,16 +195,6 @@ def test_an_imported_filter_becomes_the_expected_tree(
 def test_a_filter_clause_does_not_score() -> None:
     query = {"bool": {"must": [{"term": {"a": 1}}], "filter": [{"term": {"b": 2}}]}}
     assert oracle.as_score(oracle.score(from_bool_query(query), decode_event(b'{"a": 1, "b": 2}'))) == 1
-
-
-def test_the_documented_examples_give_the_documented_output() -> None:
-    page = (Path(__file__).parents[3] / "docs" / "importing.md").read_text(encoding="utf-8")
-    (block,) = re.findall(r"^```python\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-    expected = re.findall(r"^(format_filter\(.*\))  # (.*)$", block, re.MULTILINE)
-    names: dict[str, Any] = {}
-    exec(block, names)
-    assert [eval(call, names) for call, _ in expected] == [text for _, text in expected]
-    assert len(expected) == 2
 
 
 INVALID_MINIMUMS: list[tuple[Any, dict[str, Any]]] = [

@@ -13,8 +13,8 @@ from confluent_kafka.admin import AdminClient, NewPartitions
 from pyspark import TaskContext
 
 from tests.e2e.harness import quiet, set_topic_config, wait_for
-from tests.stream.workers.test_shard_tasks import EVENTS, index_of
 from tests.support.stream.committing_tasks import END, Job
+from tests.support.stream.shard_workload import EVENTS, index_of
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import failpoints, task_output
 from tocsin.stream.commit import output as output_module

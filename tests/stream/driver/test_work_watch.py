@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from tests.stream.workers.test_fan_out import _events, task  # noqa: F401 (a fixture)
+from tests.support.stream.fan_out import event_records, task  # noqa: F401 (a fixture)
 from tocsin.stream.driver.work_watch import WorkWatch
 from tocsin.stream.workers.matcher import MatchRun, run_batches
 from tocsin.stream.workers.task_progress import Work, read_work
@@ -38,5 +38,5 @@ def test_a_task_that_matches_makes_progress_and_leaves_no_file(poll, tmp_path, t
     spool = msgspec.structs.replace(task.spool, folder=str(tmp_path))
     reporting = msgspec.structs.replace(task, spool=spool, report_seconds=0.0, boundary_events=1)
     poll({1})
-    assert sum(poll({1}) for _ in run_batches(MatchRun(reporting), iter([_events().slice(0, 3)]))) == 3
+    assert sum(poll({1}) for _ in run_batches(MatchRun(reporting), iter([event_records().slice(0, 3)]))) == 3
     assert read_work(str(tmp_path)) == Work()

@@ -9,12 +9,11 @@ import msgspec
 import pytest
 
 from tests.e2e.harness import set_topic_config
+from tests.support.stream.committed_records import committed
 from tests.support.stream.own_topics import settings_of_its_own
-from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.commit.output import TransactionalOutput
-from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.output_topics import GENERATED_KEY, check_output_topics
 from tocsin.stream.kafka.topics import ensure_topics
@@ -42,19 +41,6 @@ def notifications(key, values):
 def dead_letters(key, values):
     letters = [DeadLetter(key, value, "event.malformed", "not JSON", "events", 0, n) for n, value in enumerate(values)]
     return rows.record_batch(rows.DEAD_LETTER, [key] * len(values), [msgspec.msgpack.encode(one) for one in letters])
-
-
-def committed(settings, topic):
-    records = []
-    with closing(CommittedReader(settings, (topic,), lambda record, _: records.append(record))) as reader:
-        ends = reader.ends()
-
-        def is_at_end():
-            reader.poll(0.05)
-            return reader.reached(ends)
-
-        wait_for(is_at_end, 60)
-    return records
 
 
 def test_a_named_topic_has_its_own_size_limit_and_gets_the_headers(broker):

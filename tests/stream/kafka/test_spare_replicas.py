@@ -10,8 +10,8 @@ from confluent_kafka.admin import NewTopic
 
 from tests.faults.cluster import started_cluster
 from tests.spark_versions.kills import OLD_BROKER_LOCK
-from tests.stream.commit.test_destinations import Router
 from tests.support.stream.brokers import Broker
+from tests.support.stream.router import Router
 from tests.support.stream.routing import Record
 from tests.support.waiting import wait_for
 from tocsin.stream.base.config.settings import load_settings

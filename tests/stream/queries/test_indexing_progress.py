@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.stream.queries.test_subscription_query import Frame, batches_of
+from tests.support.stream.subscription_batches import Frame, batches_of
 from tests.support.stream.worker_records import records
 from tests.support.waiting import wait_for
 from tocsin.index.engines.block.building.compiler.mode_scores import ModeReader

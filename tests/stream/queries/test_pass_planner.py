@@ -4,9 +4,10 @@ import msgspec
 import pyarrow as pa
 import pytest
 
-from tests.stream.workers.test_shard_tasks import EVENTS, VARIANTS, index_of, output
 from tests.support.stream.own_topics import settings_of_its_own
+from tests.support.stream.shard_workload import EVENTS, VARIANTS, index_of
 from tests.support.stream.worker_records import records
+from tests.support.stream.worker_tasks import output
 from tests.support.waiting import wait_for
 from tocsin.stream.kafka.client_config import spark_options
 from tocsin.stream.kafka.formats import packed_rows, rows, spool

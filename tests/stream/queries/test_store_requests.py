@@ -21,8 +21,8 @@ import pyarrow as pa
 import pytest
 from obstore.exceptions import GenericError
 
-from tests.stream.queries.test_following import Following
 from tests.support.index.store_gateway import BUCKET, store_behind_gateway
+from tests.support.stream.following import Following
 from tests.support.stream.indexing import follower_of
 from tests.support.stream.worker_records import records
 from tests.support.waiting import wait_for

@@ -2,44 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, cast
 
-import pyarrow as pa
 import pytest
 
+from tests.support.stream.worker_passes import ANSWER, Passes, not_again, run
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.queries import reread, worker_pass
-from tocsin.stream.queries.worker_pass import pass_through_workers
 
-ANSWER = rows.record_batch(rows.NOTIFICATION, [b"id"], [b"value"])
 POSTPONED = rows.record_batch(rows.POSTPONED, [None], [b"the registry does not answer"])
 FAILED = rows.record_batch(rows.FAILED, [None], [b"a file is damaged"])
-
-
-class Passes:
-    """A fake frame and plan. Each pass returns the next result or raises the next error."""
-
-    def __init__(self, *answers: list[pa.RecordBatch] | Exception) -> None:
-        self.left = list(answers)
-
-    def toArrow(self) -> pa.Table:  # noqa: N802 (Spark's name)
-        answer = self.left.pop(0)
-        if isinstance(answer, Exception):
-            raise answer
-        return pa.Table.from_batches(answer)
-
-
-def not_again() -> Any:
-    raise AssertionError("read again without need")
-
-
-def run(passes: Passes, logged: list[str], again: Callable[[], Any] = not_again, progress: Any = None) -> list[bytes]:
-    progress = progress or IndexProgress(0, {})
-    answers = pass_through_workers(cast(Any, passes), again, lambda frame: frame, progress, logged.append)
-    return rows.values_of(answers, rows.NOTIFICATION)
 
 
 @pytest.fixture(autouse=True)

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.stream.queries.test_worker_pass import ANSWER, Passes, run
+from tests.support.stream.worker_passes import ANSWER, Passes, run
 from tocsin.index.primitives.jit import compilation, marker
 from tocsin.schemas.functions import stems
 from tocsin.stream.base.config.settings import load_settings

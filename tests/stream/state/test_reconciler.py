@@ -6,7 +6,7 @@ import msgspec
 import numpy as np
 import pytest
 
-from tests.index.segments.test_word_rules import without_pystemmer
+from tests.support.schemas.without_stemmer import without_pystemmer
 from tests.support.stream.console import run_command
 from tests.support.stream.indexing import follower_of, instances
 from tests.support.stream.local_state import downgrade

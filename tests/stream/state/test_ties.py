@@ -5,7 +5,7 @@ import dataclasses
 import pytest
 from msgspec.structs import replace
 
-from tests.stream.queries.test_following import Following
+from tests.support.stream.following import Following
 from tocsin.stream.kafka.formats.entries import Entry, merge, write_entry
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics

@@ -1,22 +1,22 @@
 """What filters and notifications see of Avro and Protobuf events: type names, database decimals and the body."""
 
-import base64
 import json
 import random
 from decimal import Decimal
 
 import msgspec
 import pytest
-from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
-from google.protobuf import descriptor_pb2, text_format
 
 from tests.fuzz.columnar import EVERY_TYPE, compare, typed_record
-from tests.stream.workers.test_record_headers import batch_of, matched, run, task_for
-from tests.stream.workers.test_record_structure import ask_matcher, ask_oracle, assert_answers
+from tests.support.index.answers import ask_matcher, ask_oracle, assert_answers
 from tests.support.schemas.avro_records import body, record_of
+from tests.support.stream.binary_decodings import event_of, plain
+from tests.support.stream.binary_decodings import register as register  # a fixture
+from tests.support.stream.worker_records import batch_of
+from tests.support.stream.worker_tasks import matched, run, task_for
 from tocsin.index.events.decoding.scanners import avro_scanner
 from tocsin.index.events.projection import EVERYTHING, Projection
-from tocsin.schemas.codecs.avro_codec import AvroEventDecoder, add_registry_prefix
+from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.event_bodies import encode_attributes, encode_record
 from tocsin.schemas.errors import ValidationError
 from tocsin.stream.base.config.settings import Settings
@@ -24,32 +24,6 @@ from tocsin.stream.kafka.formats import decoding, rows
 from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.state.startup.config_checks import find_setting_warnings
 from tocsin.stream.workers.event_batch import decode_batch
-
-
-@pytest.fixture
-def register(monkeypatch, request):
-    """Return a function that takes an Avro schema or a descriptor's text, and returns its decoding and its prefix."""
-    registry = SchemaRegistryClient.new_client({"url": "mock://"})
-    monkeypatch.setattr(decoding, "_registry", lambda how: None if how.format == "avro" else registry)
-
-    def add(schema):
-        if isinstance(schema, str):
-            file = text_format.Parse(schema, descriptor_pb2.FileDescriptorProto())
-            format_, entry = "protobuf", Schema(base64.b64encode(file.SerializeToString()).decode(), "PROTOBUF")
-        else:
-            format_, entry = "avro", Schema(json.dumps(schema), "AVRO")
-        how = Decoding(f"{format_}_registry", registry=(("url", request.node.name),))  # decoders are cached by it
-        return how, add_registry_prefix(registry.register_schema("orders-value", entry), b"")
-
-    return add
-
-
-def plain(schema):
-    return Decoding("avro", json.dumps(schema))
-
-
-def event_of(how, value):
-    return decoding.event_decoder(how)(value, 0)
 
 
 def check(answers, root, how, value):

@@ -9,11 +9,11 @@ import weakref
 import msgspec
 import pytest
 
-from tests.stream.workers.test_event_batch import assert_matches_like_the_oracle, snapshot_of
-from tests.stream.workers.test_record_headers import batch_of, letters, matched, run, task_for
+from tests.support.index.answers import assert_matches_like_the_oracle, snapshot_of
 from tests.support.schemas import connect_rows
 from tests.support.schemas.connect_rows import CHANGE, WITH_ENTRIES, draw_records, envelope
-from tests.support.stream.worker_records import records
+from tests.support.stream.worker_records import batch_of, records
+from tests.support.stream.worker_tasks import letters, matched, run, task_for
 from tocsin.index.api.projection import projection_of
 from tocsin.index.events.projection import Projection
 from tocsin.schemas.bounded_cache import BoundedCache

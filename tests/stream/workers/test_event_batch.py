@@ -14,21 +14,18 @@ from tests.e2e.registry import SchemaRegistry
 from tests.fuzz.columnar import EVERY_TYPE, contents, generic_record, typed_record
 from tests.fuzz.draw_records import RecordDraw
 from tests.fuzz.hostile import shipped
-from tests.stream.workers.test_record_headers import batch_of, task_for
-from tests.support.stream.worker_records import records
+from tests.support.index.answers import assert_matches_like_the_oracle, snapshot_of
+from tests.support.stream.worker_records import batch_of, records
+from tests.support.stream.worker_tasks import task_for
 from tocsin.index.api.projection import EVERYTHING, Projection, projection_of
-from tocsin.index.engines.registry import engine_named
 from tocsin.index.events.decoding.block_builder import BlockBuilder
 from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
 from tocsin.index.events.observed.collector import StatisticsCollector
-from tocsin.index.search.reader import Snapshot
-from tocsin.index.updates.memory.memory_index import MemoryIndex
 from tocsin.schemas.codecs.json_event import decode_event, encode_event
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER, add_registry_prefix
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
-from tocsin.schemas.semantics.reference import oracle
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.decoding import Decoding, event_decoder
 from tocsin.stream.kafka.formats.record_headers import with_metadata
@@ -41,22 +38,6 @@ pytestmark = pytest.mark.core
 @pytest.fixture(scope="module")
 def task(tmp_path_factory):
     return task_for(tmp_path_factory.mktemp("index"), {"a": "n >= 0", "b": "n >= 1", "c": "lower(o.s) = 'x'"}, 1)
-
-
-def snapshot_of(subscriptions, engine="block") -> Snapshot:
-    index = MemoryIndex(engine_named(engine))
-    index.put(subscriptions)
-    return index.snapshot()
-
-
-def assert_matches_like_the_oracle(snapshot, subscriptions, block, events):
-    found = snapshot.match(block)
-    matches = zip(found.event.tolist(), map(bytes.decode, snapshot.ids(found)), found.score.tolist(), strict=True)
-    expected = [
-        (e, *match) for e, event in enumerate(events) for match in oracle.best_matches(subscriptions, event, event.top)
-    ]
-    assert list(matches) == expected
-    return len(expected)
 
 
 @pytest.mark.parametrize("seed", range(3))

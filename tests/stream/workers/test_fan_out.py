@@ -13,47 +13,16 @@ import psutil
 import pyarrow as pa
 import pytest
 
-from tests.support.stream.worker_records import absorb_task, records
+from tests.support.stream.fan_out import AT_ONCE, EVENTS, SUBSCRIPTIONS, event_records
+from tests.support.stream.fan_out import task as task  # a fixture
+from tests.support.stream.worker_records import records
 from tocsin.index.search.reader import Snapshot
-from tocsin.index.updates.writer import IndexWriter
 from tocsin.stream.kafka.formats import pieces, rows, spool
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.spool import SpoolPlan
 from tocsin.stream.kafka.formats.transaction_parts import Row, TransactionParts
-from tocsin.stream.workers.indexer import IndexedPartition, index_records
 from tocsin.stream.workers.matcher import MatchRun, MatchTask, match_batches, run_batches
 
-SUBSCRIPTIONS = 1_000
-AT_ONCE = 2_500
-EVENTS = 12
 END = {0: EVENTS + 3}
 """Beyond the last event, as after a transaction's marker."""
-
-
-@pytest.fixture(scope="module")
-def task(tmp_path_factory: pytest.TempPathFactory) -> MatchTask:
-    """A worker's task with an index in which every subscription matches every event."""
-    index = tmp_path_factory.mktemp("index")
-    writer = IndexWriter(index)
-    entries = [(f"s{n:04}".encode(), {"filter": "x >= 0"}) for n in range(SUBSCRIPTIONS)]
-    found = list(index_records(absorb_task(index), iter([records(*entries)])))
-    (part,) = (msgspec.msgpack.decode(v, type=IndexedPartition) for v in rows.values_of(found, rows.SEGMENT))
-    assert part.segment is not None
-    return MatchTask(
-        index=str(index),
-        version=writer.publish([part.segment], [], {0: SUBSCRIPTIONS}),
-        topic="events",
-        decoding=Decoding(),
-        top=0,
-        emit="match",
-        include_event=False,
-        spool=SpoolPlan(str(index / "spool"), 100_000),
-        matches_at_once=AT_ONCE,
-    )
-
-
-def _events() -> pa.RecordBatch:
-    return records(*((None, {"x": n}) for n in range(EVENTS)))
 
 
 def _notifications(taken: list[Row]) -> list[tuple[int, str]]:
@@ -77,7 +46,7 @@ def test_worker_stays_within_the_match_limit_unless_one_event_exceeds_it(
         return found
 
     monkeypatch.setattr(Snapshot, "match", watched)
-    answers = list(match_batches(task, iter([_events()])))
+    answers = list(match_batches(task, iter([event_records()])))
     assert _notifications(_produced(answers)) == ALL
     assert sum(matches for _, matches in held) == len(ALL)
     assert max(matches for _, matches in held) <= AT_ONCE
@@ -85,7 +54,7 @@ def test_worker_stays_within_the_match_limit_unless_one_event_exceeds_it(
 
     held.clear()
     tight = msgspec.structs.replace(task, matches_at_once=10)
-    assert _notifications(_produced(list(match_batches(tight, iter([_events()]))))) == ALL
+    assert _notifications(_produced(list(match_batches(tight, iter([event_records()]))))) == ALL
     assert held == [(1, SUBSCRIPTIONS)] * EVENTS
 
 
@@ -106,7 +75,7 @@ def test_reduced_block_size_is_kept_for_later_blocks(task: MatchTask, monkeypatc
 
 
 def test_spool_file_is_compressed_and_not_memory_mapped(task: MatchTask) -> None:
-    answers = list(match_batches(task, iter([_events()])))
+    answers = list(match_batches(task, iter([event_records()])))
     (file,) = (value.decode() for value in rows.values_of(answers, rows.SPOOL))
     expanded = spool.expand(iter(answers))
     held = [next(expanded) for _ in answers] + [next(expanded)]
@@ -131,9 +100,9 @@ def test_notifications_with_large_bodies_are_emitted_in_pieces(
 
 def test_per_event_notification_is_never_split_across_pieces(task: MatchTask, monkeypatch: pytest.MonkeyPatch) -> None:
     by_event = msgspec.structs.replace(task, emit="event", matches_at_once=10**6)
-    whole = _produced(list(match_batches(by_event, iter([_events()]))))
+    whole = _produced(list(match_batches(by_event, iter([event_records()]))))
     monkeypatch.setattr(pieces, "BYTES_AT_ONCE", 250_000)
-    cut = list(run_batches(MatchRun(by_event), iter([_events()])))
+    cut = list(run_batches(MatchRun(by_event), iter([event_records()])))
     assert _produced(cut) == whole
     assert [len(json.loads(value)["matches"]) for _, _, value in whole] == [SUBSCRIPTIONS] * EVENTS
     assert max(answer.num_rows for answer in cut) == 250_000 // len(whole[0][2]) == 5
@@ -148,7 +117,7 @@ def test_pieces_are_bounded_by_rows_and_bytes_and_cover_all_rows(monkeypatch: py
 
 
 def test_large_batch_is_split_into_repeatable_parts_of_whole_events(task: MatchTask) -> None:
-    parts = TransactionParts(list(match_batches(task, iter([_events()]))), END, AT_ONCE, seconds=1e9)
+    parts = TransactionParts(list(match_batches(task, iter([event_records()]))), END, AT_ONCE, seconds=1e9)
     taken: list[tuple[int, str]] = []
     reached = 0
     count = 0
@@ -168,7 +137,7 @@ def test_large_batch_is_split_into_repeatable_parts_of_whole_events(task: MatchT
 
 
 def test_part_ends_at_its_time_limit(task: MatchTask) -> None:
-    parts = TransactionParts(list(match_batches(task, iter([_events()]))), END, most=10**9, seconds=0)
+    parts = TransactionParts(list(match_batches(task, iter([event_records()]))), END, most=10**9, seconds=0)
     list(parts.rows())
     assert 0 < parts.offsets[0] < EVENTS
 
@@ -179,7 +148,7 @@ def test_retried_part_that_hits_the_time_limit_is_not_the_last(
     """The first attempt had reached the end of the batch before its transaction was aborted."""
     now = 0.0
     monkeypatch.setattr("tocsin.stream.kafka.formats.transaction_parts.time.monotonic", lambda: now)
-    parts = TransactionParts(list(match_batches(task, iter([_events()]))), END, most=10**9, seconds=1)
+    parts = TransactionParts(list(match_batches(task, iter([event_records()]))), END, most=10**9, seconds=1)
     assert _notifications(list(parts.rows())) == ALL
     again = parts.rows()
     taken = [next(again)]
@@ -197,12 +166,12 @@ def test_retried_part_that_hits_the_time_limit_is_not_the_last(
 def test_partly_committed_batch_resumes_at_the_committed_offsets(task: MatchTask) -> None:
     done = EVENTS // 2
     again = msgspec.structs.replace(task, committed={0: done})
-    answers = list(match_batches(again, iter([_events()])))
+    answers = list(match_batches(again, iter([event_records()])))
     assert _notifications(_produced(answers)) == [pair for pair in ALL if pair[0] >= done]
     assert rows.total_counts(answers).records == EVENTS - done
     assert sum(count for _, count in rows.all_timestamp_counts(answers)) == EVENTS - done
     everything = msgspec.structs.replace(task, committed=END)
-    answers = list(match_batches(everything, iter([_events()])))
+    answers = list(match_batches(everything, iter([event_records()])))
     assert _produced(answers) == []
     assert rows.values_of(answers, rows.COMMIT_BOUNDARY) == [], "a boundary would rewind the group"
 

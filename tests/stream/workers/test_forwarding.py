@@ -5,13 +5,20 @@ from collections import defaultdict
 from datetime import timedelta
 
 import msgspec
-import pyarrow as pa
 import pytest
 
-from tests.stream.workers.test_shard_tasks import index_entries
-from tests.support.stream.routing import Record, draw_records, expected_copies, subscriptions, to_batch
+from tests.support.stream.forwarding_tasks import (
+    BODIES,
+    FORWARD,
+    RECORDS,
+    VARIANTS,
+    publish,
+    run,
+    settings_with,
+    task_for,
+)
+from tests.support.stream.routing import Record, expected_copies, subscriptions, to_batch
 from tests.support.stream.worker_records import absorb_task, records
-from tocsin.index.segments.shards import Shard
 from tocsin.index.tools.ratify import BlockResult, nth_address
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.codecs.avro_codec import encode_event_avro
@@ -21,41 +28,18 @@ from tocsin.schemas.records import DeadLetter, Event
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka.acls import required_acls
 from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.match_task import JobRanking, MatchTask
 from tocsin.stream.kafka.formats.original_records import decode_original, split_forwarded
 from tocsin.stream.kafka.formats.routing_rules import RoutingRules
 from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.spool import SpoolPlan
 from tocsin.stream.kafka.formats.transaction_parts import rows_of
 from tocsin.stream.state.startup.body_check import check_no_body_is_read
-from tocsin.stream.state.startup.config_checks import event_decoding, notification_encoding
 from tocsin.stream.workers.indexer import index_records
-from tocsin.stream.workers.matcher import decode_block, index_reader, match_batches
+from tocsin.stream.workers.matcher import decode_block, index_reader
 from tocsin.stream.workers.ratifier import Answered
-from tocsin.stream.workers.shard_candidates import ORDER, shard_candidates
-from tocsin.stream.workers.shard_merge import merge_batches
 from tocsin.stream.workers.tombstones import match_tombstones
 from tocsin.testing import MemoryClient
 
 pytestmark = pytest.mark.core
-
-FORWARD = "job.emit=forward"
-POLICIES = {f"policy{n}": {"filter": f"n = {n}", "alert": {"cooldown": "1h"}} for n in (3, 6)}
-BODIES = subscriptions() | POLICIES
-RECORDS = draw_records(200)
-
-
-def settings_with(*overrides):
-    alerts = ["topics.alert_notifications=alerts"] * (FORWARD in overrides)
-    return load_settings(None, ["topics.outputs=tenant.*", "topics.unmatched=rest", *alerts, *overrides], {})
-
-
-def publish(root, bodies, shards=1):
-    entries = [(id_.encode(), body) for id_, body in bodies.items()]
-    parts = index_entries(root, entries, shards, output_topics=settings_with().permitted_topics)
-    removed = [id_ for part in parts for id_ in part.removed]
-    IndexWriter(root, shards=shards).publish([part.segment for part in parts if part.segment], removed, {0: 1})
-    return root
 
 
 @pytest.fixture(scope="module")
@@ -65,22 +49,6 @@ def indexes(tmp_path_factory):
         for shards in (1, 3)
         for reads_bodies, bodies in ((True, BODIES), (False, subscriptions(reads_bodies=False)))
     }
-
-
-def task_for(settings, index, shards=1, **changes):
-    job, spool = settings.job, SpoolPlan("", 1 << 40)
-    task = MatchTask(str(index), 1, "tocsin.events", event_decoding(settings), job.top, job.emit, False, spool)
-    own = {"encoding": notification_encoding(settings), "ranking": JobRanking.of(job), "shards": shards}
-    return msgspec.structs.replace(task, keeps_unmatched=bool(settings.topics.unmatched), **own, **changes)
-
-
-def run(task, batch):
-    batches = [batch.slice(0, 110), batch.slice(110)]
-    if task.shards == 1:
-        return list(match_batches(task, iter(batches)))
-    found = [b for n in range(task.shards) for b in shard_candidates(task, Shard(n, task.shards), iter(batches))]
-    ordered = pa.Table.from_batches(found).sort_by([(name, "ascending" if up else "descending") for name, up in ORDER])
-    return list(merge_batches(task, iter(ordered.to_batches(7))))
 
 
 def copies(output):
@@ -99,17 +67,6 @@ def copies(output):
             pending.append(offset)
     assert not pending
     return dict(found)
-
-
-VARIANTS = [
-    (FORWARD,),
-    (FORWARD, "job.top=1", "notifications.ids_header=ids"),
-    (FORWARD, "job.top=2", "job.group_by=g", "job.rotate_ties=true", "notifications.ids_header=ids"),
-    (FORWARD, "job.top=1", "events.ignore_ranking=false"),
-    (FORWARD, "events.format=bytes", "notifications.ids_header=ids"),
-    ("job.emit=match",),
-    ("job.emit=event", "events.format=bytes"),
-]
 
 
 def in_ci(cases, *chosen):

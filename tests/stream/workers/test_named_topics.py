@@ -5,8 +5,8 @@ import pytest
 from typer.testing import CliRunner
 
 import tocsin
-from tests.stream.workers.test_shard_tasks import index_entries
 from tests.support.stream.worker_records import absorb_task, records
+from tests.support.stream.worker_tasks import index_entries
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.tools.live import open_version
 from tocsin.index.updates.rebuilds.compaction import compact

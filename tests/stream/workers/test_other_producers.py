@@ -11,9 +11,10 @@ import pytest
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
 
 from tests.e2e.registry import RegistryHandler
-from tests.stream.workers.test_binary_events import event_of, plain, register  # noqa: F401
-from tests.stream.workers.test_record_headers import batch_of, letters, matched, run, task_for
 from tests.support.schemas.avro_records import body, record_of
+from tests.support.stream.binary_decodings import event_of, plain, register  # noqa: F401
+from tests.support.stream.worker_records import batch_of
+from tests.support.stream.worker_tasks import letters, matched, run, task_for
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder, add_registry_prefix
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.kafka.formats import rows

@@ -9,11 +9,11 @@ import numpy as np
 import pytest
 
 from tests.fuzz.draw import Draw
-from tests.stream.workers import test_ratifier
-from tests.stream.workers.test_ratifier import FIRST, LATER, SCHEMA, keyed, task_of
-from tests.stream.workers.test_record_headers import batch_of
 from tests.support.seeds import seeds
+from tests.support.stream import ratifying_tasks
 from tests.support.stream.ratification import publish_miscompiled, run_logged
+from tests.support.stream.ratifying_tasks import FIRST, LATER, SCHEMA, keyed, task_of
+from tests.support.stream.worker_records import batch_of
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.search.observer import StatisticsObserver
 from tocsin.index.search.reader import Snapshot
@@ -60,7 +60,7 @@ def task(request, tmp_path_factory):
 
 
 def run(task, batch=BATCH, **changes):
-    return test_ratifier.run(task, batch, **changes)
+    return ratifying_tasks.run(task, batch, **changes)
 
 
 def lose(monkeypatch, is_lost):

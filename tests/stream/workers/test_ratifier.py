@@ -6,18 +6,16 @@ import shutil
 import tracemalloc
 
 import fastavro
-import msgspec
 import pytest
 
-from tests.stream.workers.test_record_headers import CLOUD, batch_of
-from tests.stream.workers.test_shard_tasks import index_entries, run_tasks
 from tests.support.index.golden import DATA, PREFIX
 from tests.support.stream.ratification import publish_miscompiled
+from tests.support.stream.ratifying_tasks import BODIES, EVENTS, FIRST, LATER, SCHEMA, keyed, run, task_of
+from tests.support.stream.worker_records import batch_of
 from tocsin.index.api.projection import Projection
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import LiveSegment
 from tocsin.index.tools import ratify
-from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.filters.parser import parse_filter
@@ -25,47 +23,12 @@ from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.reference import oracle_leaves
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.match_task import JobRanking, MatchTask
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.spool import SpoolPlan
-from tocsin.stream.kafka.formats.transaction_parts import rows_of
+from tocsin.stream.kafka.formats.match_task import JobRanking
 from tocsin.stream.workers import matcher, ratifier
 from tocsin.stream.workers.cpu_budget import CpuBudget
 from tocsin.stream.workers.prober import Prober
 
-FIRST = {f"s{n:02}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 4})", "labels": {"g": str(n % 2)}} for n in range(20)} | {
-    "key": {"filter": "`$key` starts with 'k1'"},
-    "header": {"filter": "`$headers.tenant` = 'a' or `$headers.ce_type` = 'sold'"},
-    "anywhere": {"filter": "* = 'a'"},
-    "early": {"filter": "a exists", "not_after": "2023-11-14T22:13:20.010Z"},
-    "late": {"filter": "a exists", "not_before": "2023-11-14T22:13:20.010Z", "priority": 2},
-    "cooldown": {"filter": "a = 1", "alert": {"per": ["host"], "cooldown": "1m"}},
-    "change": {"filter": "a = 1", "alert": {"per": ["host"], "on_change": True}},
-    "distinct": {"filter": "a = 1", "alert": {"count": 2, "within": "1m", "distinct": "host"}},
-}
-LATER = {"s00": None, "s01": {"filter": "a = 2"}, "s02": FIRST["cooldown"], "cooldown": FIRST["change"]}
 LIVE = len(FIRST) - 1
-
-BODIES = [{"a": [n % 7, n % 3], "host": "h" if n % 2 else None} for n in range(20)]
-OTHERS = [
-    (None, b"invalid", []),
-    (None, None, []),
-    (b"\xff", {"a": [0, 1, 2], "$top": 1, "$weights": {"a": {"2": 0.25}}, "$key": "k1"}, []),
-    (None, {"a": 1, "$top": 100, "b": "a"}, []),
-    (None, None, CLOUD),
-]
-SCHEMA = {
-    "type": "record",
-    "name": "E",
-    "fields": [{"name": "a", "type": {"type": "array", "items": "long"}}, {"name": "host", "type": ["null", "string"]}],
-}
-
-
-def keyed(values):
-    return [(b"k%d" % n, value, [("tenant", b"a")] * (n % 2)) for n, value in enumerate(values)]
-
-
-BATCH, EVENTS = batch_of(*OTHERS, *keyed(BODIES)), len(BODIES) + 3
 
 
 @pytest.fixture(autouse=True)
@@ -80,32 +43,9 @@ def allowance(monkeypatch):
     return seconds
 
 
-def task_of(root, shards, *writes):
-    writer, version = IndexWriter(root, shards=shards), 0
-    for number, bodies in enumerate(writes, 1):
-        found = index_entries(root, [(id_.encode(), body) for id_, body in bodies.items()], shards)
-        segments = [part.segment for part in found if part.segment is not None]
-        version = writer.publish(segments, [id_ for part in found for id_ in part.removed], {0: number})
-    spool = SpoolPlan(str(root / "spool"), 1 << 24)
-    return MatchTask(str(root), version, "events", Decoding(), 0, "match", False, spool, shards=shards, ratify=True)
-
-
 @pytest.fixture(scope="module", params=[1, 2], ids=["unsharded", "sharded"])
 def task(request, tmp_path_factory):
     return task_of(tmp_path_factory.mktemp("index"), request.param, FIRST, LATER)
-
-
-def run(task, batch=BATCH, **changes):
-    """Return the counts and findings, after checking that the records are those of a task without ratification."""
-    task = msgspec.structs.replace(task, **changes)
-    checked, plain = run_tasks(task, [batch]), run_tasks(msgspec.structs.replace(task, ratify=False), [batch])
-
-    def output(batches):
-        return [row for part in batches for row in rows_of(part) if row[0] not in (Kind.COUNTS, Kind.FINDING)]
-
-    assert output(checked) == output(plain)
-    assert rows.total_counts(plain).ratification_ns == 0
-    return rows.total_counts(checked), rows.all_findings(checked)
 
 
 @pytest.mark.parametrize(

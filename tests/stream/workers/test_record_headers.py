@@ -10,23 +10,19 @@ import pyarrow as pa
 import pytest
 
 from tests.e2e.registry import SchemaRegistry
-from tests.stream.workers.test_shard_tasks import index_entries, run_tasks
-from tests.support.stream.worker_records import records
+from tests.support.stream.worker_records import CLOUD, batch_of, records
+from tests.support.stream.worker_tasks import letters, matched, run, task_for
 from tocsin.index.segments.record_metadata import needs_metadata
-from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.codecs.avro_notification import SCHEMA_FILES, notification_as_json
 from tocsin.schemas.codecs.avro_schemas import bundled_schema
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.filters.parser import parse_filter
-from tocsin.schemas.records import DeadLetter
 from tocsin.schemas.semantics.reference import oracle
 from tocsin.stream.kafka.dead_letter_record import dead_letter_record
 from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.encoding import Encoding
-from tocsin.stream.kafka.formats.record_headers import COLUMN_TYPE, BatchHeaders, with_metadata
-from tocsin.stream.kafka.formats.spool import SpoolPlan
-from tocsin.stream.workers.matcher import MatchTask, index_reader
+from tocsin.stream.kafka.formats.record_headers import BatchHeaders, with_metadata
+from tocsin.stream.workers.matcher import index_reader
 
 FILTERS = {
     "body": "n = 1",
@@ -36,42 +32,11 @@ FILTERS = {
     "tenant": "`$headers.tenant` = 'a'",
     "cloud": "`$headers.ce_type` = 'sold'",
 }
-CLOUD = [("ce_specversion", b"1.0"), ("ce_type", b"sold")]
-
-
-def task_for(root, filters, shards):
-    entries = [
-        (id_.encode(), {"filter": text, "labels": {"é": id_} if "y" in id_ else {}}) for id_, text in filters.items()
-    ]
-    segments = [part.segment for part in index_entries(root, entries, shards) if part.segment is not None]
-    version = IndexWriter(root, shards=shards).publish(segments, [], {0: 1})
-    spool = SpoolPlan(str(root / "spool"), 1 << 20)
-    return MatchTask(str(root), version, "orders", Decoding(), 0, "match", False, spool, shards=shards)
 
 
 @pytest.fixture(scope="module", params=[1, 3], ids=["unsharded", "sharded"])
 def task(request, tmp_path_factory):
     return task_for(tmp_path_factory.mktemp("index"), FILTERS, request.param)
-
-
-def batch_of(*entries):
-    """Return records given as (key, value, headers), as a slice of a larger batch."""
-    entries = [(None, None, [("other", b"record")]), *entries]
-    batch = records(*[(key, value) for key, value, _ in entries], first=-1)
-    return batch.append_column("headers", pa.array([headers for *_, headers in entries], COLUMN_TYPE)).slice(1)
-
-
-def run(task, batch, **changes):
-    return run_tasks(msgspec.structs.replace(task, **changes), [batch])
-
-
-def matched(answers, count):
-    found = [json.loads(value) for value in rows.values_of(answers, rows.NOTIFICATION)]
-    return [sorted(n["subscription"] for n in found if n["event"]["offset"] == offset) for offset in range(count)]
-
-
-def letters(answers):
-    return [msgspec.msgpack.decode(value, type=DeadLetter) for value in rows.values_of(answers, rows.DEAD_LETTER)]
 
 
 def test_filters_see_the_key_topic_and_headers_of_the_record_only(task):

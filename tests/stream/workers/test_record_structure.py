@@ -6,30 +6,16 @@ from decimal import Decimal
 import msgspec
 import pytest
 
-from tests.stream.workers.test_record_headers import batch_of, matched, run, task_for
+from tests.support.index.answers import ask_matcher, ask_oracle, assert_answers
 from tests.support.schemas.avro_records import body, record_of
+from tests.support.stream.worker_records import batch_of
+from tests.support.stream.worker_tasks import matched, run, task_for
 from tocsin import Matcher
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.json_event import decode_event
-from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions import structure
-from tocsin.schemas.semantics.reference import oracle
 from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.record_headers import with_metadata
-
-
-def assert_answers(answers, found):
-    assert {text: text in found for text in answers} == answers
-
-
-def ask_oracle(answers, event):
-    return [text for text in answers if oracle.matches(parse_filter(text), event)]
-
-
-def ask_matcher(answers, event):
-    matcher = Matcher()
-    matcher.add_many({text: text for text in answers})
-    return [match.id for match in matcher.match(event)]
 
 
 def ask_worker(answers, root, record, decoding=None):

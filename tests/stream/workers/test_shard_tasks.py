@@ -10,69 +10,29 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 import pyarrow as pa
-import pyarrow.compute as pc
 import pytest
 
-from tests.support.stream.worker_records import absorb_task, records
+from tests.support.stream.shard_workload import EVENTS, FILTERS, VARIANTS, index_of
+from tests.support.stream.worker_records import records
+from tests.support.stream.worker_tasks import index_entries, merged, output, run_tasks
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.shards import Shard
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Event
-from tocsin.stream.kafka.formats import pieces, rows, spool
+from tocsin.stream.kafka.formats import pieces, rows
 from tocsin.stream.kafka.formats.decoding import Decoding, EventDecoder, event_decoder
-from tocsin.stream.kafka.formats.match_task import JobRanking
 from tocsin.stream.kafka.formats.spool import SpoolPlan
 from tocsin.stream.kafka.formats.transaction_parts import Row, TransactionParts
 from tocsin.stream.queries.shard_pass import match_shards
 from tocsin.stream.workers import event_batch
-from tocsin.stream.workers.indexer import IndexedPartition, index_records
-from tocsin.stream.workers.matcher import MatchTask, match_batches
-from tocsin.stream.workers.shard_candidates import ORDER, SCHEMA, shard_candidates
-from tocsin.stream.workers.shard_merge import merge_batches
+from tocsin.stream.workers.matcher import MatchTask
+from tocsin.stream.workers.shard_candidates import shard_candidates
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 SHARDS = (1, 2, 5)
-
-
-FILTERS: dict[str, Any] = {
-    f"s{n:03}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 5})", "labels": {"g": str(n % 11 // 3)}} for n in range(200)
-}
-"""Every score is shared by many, so ids decide."""
-FILTERS |= {f"é{n}": {"filter": "b > 3", "labels": {"n": str(n)}} for n in range(30)}
-REMOVED = ["s000", "s111", "é7", "never there"]
-REPLACED = {"s001": {"filter": "a exists ^0.25"}, "é8": {"filter": "a = 1", "labels": {"now": "ü"}}}
-
-
-def index_of(root: Path, shards: int) -> MatchTask:
-    """Build an index with a load, replacements and deletions, and return a matching task for it."""
-    writer = IndexWriter(root, shards=shards)
-    later = [*((id_, body) for id_, body in REPLACED.items()), *((id_, None) for id_ in REMOVED)]
-    for number, entries in enumerate((list(FILTERS.items()), later), 1):
-        found = index_entries(root, [(id_.encode(), body) for id_, body in entries], shards)
-        segments = [part.segment for part in found if part.segment is not None]
-        version = writer.publish(segments, [id_ for part in found for id_ in part.removed], {0: number})
-    return MatchTask(
-        index=str(root),
-        version=version,
-        topic="events",
-        decoding=Decoding(),
-        top=0,
-        emit="match",
-        include_event=False,
-        spool=SpoolPlan(str(root / "spool"), 1 << 20),
-        shards=shards,
-    )
-
-
-def index_entries(
-    root: Path, entries: Sequence[tuple[bytes | None, Any]], shards: int, **changes: Any
-) -> list[IndexedPartition]:
-    task = absorb_task(root, shards=shards, **changes)
-    found = list(index_records(task, iter([records(*entries)])))
-    return [msgspec.msgpack.decode(value, type=IndexedPartition) for value in rows.values_of(found, rows.SEGMENT)]
 
 
 @pytest.fixture(scope="module")
@@ -81,59 +41,8 @@ def tasks(tmp_path_factory: pytest.TempPathFactory) -> list[MatchTask]:
     return [index_of(tmp_path_factory.mktemp(f"shards-{shards}"), shards) for shards in SHARDS]
 
 
-EVENTS: list[tuple[bytes | None, Any]] = [
-    *((f"k{n}".encode(), {"a": [n % 9, n % 4], "b": n % 6}) for n in range(60)),
-    (None, {"a": 1, "$top": 3}),
-    (b"\xff", {"a": [0, 1, 2], "b": 9, "$top": 1, "$weights": {"a": {"2": 0.25}}}),
-    (b"k", b"no event"),
-    (None, None),
-    (b"k", {"c": 1}),
-    (None, b'{"a":'),
-    (None, {"a": 6, "$top": 1000}),
-    (None, {"a": [1, 4], "b": 9, "$top": {"group_by": "g", "group_limit": 2, "seed": 5}}),
-]
-
-
-def run_tasks(task: MatchTask, batches: Sequence[pa.RecordBatch], at_once: int = 50) -> list[pa.RecordBatch]:
-    """Run the worker tasks and return their rows, emulating Spark's shuffle between the two stages."""
-    if task.shards == 1:
-        return list(match_batches(task, iter(batches)))
-    matched = [
-        batch
-        for number in reversed(range(task.shards))
-        for batch in shard_candidates(task, Shard(number, task.shards), iter(batches))
-    ]
-    return merged(task, matched, at_once)
-
-
-def merged(task: MatchTask, matched: Sequence[pa.RecordBatch], at_once: int = 50) -> list[pa.RecordBatch]:
-    order = [(name, "ascending" if up else "descending") for name, up in ORDER]
-    gathered = pa.Table.from_batches(matched, SCHEMA).sort_by(order)
-    places = [gathered.filter(pc.field("place") == place) for place in sorted(set(gathered["place"].to_pylist()))]
-    return [answer for table in places for answer in merge_batches(task, iter(table.to_batches(at_once)))]
-
-
-def output(answers: Sequence[pa.RecordBatch]) -> list[Row]:
-    """Return the rows that become Kafka records, in order."""
-    every = (row for b in spool.expand(iter(answers)) for row in zip(*(c.to_pylist() for c in b.columns), strict=True))
-    return [row for row in every if row[0] in (rows.NOTIFICATION, rows.DEAD_LETTER)]
-
-
 def of_kind(found: Sequence[Row], kind: int) -> list[Row]:
     return [row for row in found if row[0] == kind]
-
-
-VARIANTS: list[dict[str, Any]] = [
-    {},
-    {"top": 4},
-    {"emit": "event", "include_event": True},
-    {"include_event": True, "top": 2, "matches_at_once": 8},
-    {"matches_at_once": 1, "committed": {0: 31}},
-    {"emit": "event", "top": 5, "committed": {0: 45, 1: 5}},
-    {"ranking": JobRanking("g", 3)},
-    {"ranking": JobRanking(rotate_ties=True), "emit": "event"},
-    {"ranking": JobRanking("g", 2, True), "top": 5, "matches_at_once": 8},
-]
 
 
 @pytest.mark.parametrize("changes", VARIANTS, ids=str)

@@ -8,8 +8,9 @@ import msgspec
 import pyarrow as pa
 import pytest
 
-from tests.stream.workers.test_shard_tasks import EVENTS, index_of, merged, output
+from tests.support.stream.shard_workload import EVENTS, index_of
 from tests.support.stream.worker_records import records
+from tests.support.stream.worker_tasks import merged, output
 from tocsin.index.segments.shards import Shard
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.kafka.formats import rows

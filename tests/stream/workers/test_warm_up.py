@@ -20,8 +20,9 @@ COUNT = """
 from tocsin.stream.apps.demo.workload import build_workload
 from tocsin.index.api.warm_up.steps import warm_up
 from tocsin.stream.workers.warm_up import warm_up as warm_up_workers
-from tests.stream.workers.test_warm_up import compiled, match_flights, match_in_process
+from tests.stream.workers.test_warm_up import match_flights, match_in_process
 from tests.stream.workers.test_warm_up import match_forwarded, match_sorted, match_texts, match_workloads
+from tests.support.index.compiled_kernels import compiled
 from tests.support.index import public_api
 
 warm_up()
@@ -38,10 +39,9 @@ public_api.call_everything()
 print(sorted(compiled() - before))
 """
 
-
 README = """
 import tocsin
-from tests.stream.workers.test_warm_up import compiled
+from tests.support.index.compiled_kernels import compiled
 from tocsin.index.api.warm_up.steps import first_steps
 
 for step in first_steps("block"):
@@ -90,20 +90,6 @@ def find_uncalled() -> list[str]:
     return sorted(name for name, kernel in kernels.items() if not kernel.signatures)
 
 
-def compiled() -> set[str]:
-    """Return this process's compiled kernels with their signatures."""
-    from numba.core.dispatcher import Dispatcher
-
-    return {
-        f"{kernel.__module__}.{kernel.py_func.__qualname__} {signature}"
-        for name, module in list(sys.modules.items())
-        if name.startswith("tocsin.index.")
-        for kernel in vars(module).values()
-        if isinstance(kernel, Dispatcher)
-        for signature in kernel.signatures
-    }
-
-
 def match_flights(workload: object) -> None:
     """Index the demo's subscriptions and match its flights in small and large blocks, as the workers do."""
     import tempfile
@@ -126,14 +112,15 @@ def match_forwarded() -> None:
     import tempfile
     from pathlib import Path
 
-    from tests.stream.workers import test_forwarding as forwarding
+    from tests.support.stream import forwarding_tasks as forwarding
+    from tests.support.stream.routing import to_batch
 
     with tempfile.TemporaryDirectory() as folder:
         for shards in (1, 2):
             index = forwarding.publish(Path(folder) / str(shards), forwarding.BODIES, shards)
             for overrides in forwarding.VARIANTS[shards - 1 : 5 : 2]:
                 task = forwarding.task_for(forwarding.settings_with(*overrides), index, shards)
-                assert forwarding.run(task, forwarding.to_batch(forwarding.RECORDS[:120]))
+                assert forwarding.run(task, to_batch(forwarding.RECORDS[:120]))
 
 
 def match_sorted() -> None:

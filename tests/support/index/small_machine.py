@@ -10,7 +10,7 @@ import sys
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from tests.index.updates.test_state_machine import BlockIndexDirectoryMachine, IndexDirectoryMachine
+from tests.support.index.directory_machine import BlockIndexDirectoryMachine, IndexDirectoryMachine
 
 MACHINES = {"oracle": IndexDirectoryMachine, "block": BlockIndexDirectoryMachine}
 

@@ -13,8 +13,9 @@ import pyarrow.compute as pc
 from confluent_kafka import Producer
 
 from tests.e2e.harness import Topics, quiet
-from tests.stream.workers.test_shard_tasks import EVENTS, output
+from tests.support.stream.shard_workload import EVENTS
 from tests.support.stream.worker_records import records
+from tests.support.stream.worker_tasks import output
 from tocsin.index.segments.shards import Shard
 from tocsin.stream.base.common.index_location import IndexLocation
 from tocsin.stream.base.common.offsets import SourceTopics

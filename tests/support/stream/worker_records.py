@@ -10,6 +10,7 @@ import msgspec
 import pyarrow as pa
 
 from tocsin.stream.kafka.formats.decoding import Decoding
+from tocsin.stream.kafka.formats.record_headers import COLUMN_TYPE
 from tocsin.stream.kafka.formats.spool import SpoolPlan
 from tocsin.stream.workers.indexer import IndexTask
 
@@ -43,3 +44,13 @@ def absorb_task(index: Path, **changes: Any) -> IndexTask:
     """Return the parameters of an indexing task."""
     plan = SpoolPlan(str(index / "spool" / "subscriptions"), 1 << 20)
     return msgspec.structs.replace(IndexTask(str(index), "subscriptions", Decoding(), plan), **changes)
+
+
+CLOUD = [("ce_specversion", b"1.0"), ("ce_type", b"sold")]
+
+
+def batch_of(*entries):
+    """Return records given as (key, value, headers), as a slice of a larger batch."""
+    entries = [(None, None, [("other", b"record")]), *entries]
+    batch = records(*[(key, value) for key, value, _ in entries], first=-1)
+    return batch.append_column("headers", pa.array([headers for *_, headers in entries], COLUMN_TYPE)).slice(1)

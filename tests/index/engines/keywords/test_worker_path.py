@@ -52,7 +52,7 @@ def test_keywords_match_and_other_filters_become_dead_letters(tmp_path):
 
 AFTER_WARM_UP = """
 import json, tempfile
-from tests.stream.workers.test_warm_up import compiled
+from tests.support.index.compiled_kernels import compiled
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.index.engines.keywords.engine import KEYWORD_ENGINES
 from tocsin.stream.workers.warm_up import build_segment, match, warm_up

@@ -23,7 +23,7 @@ from hypothesis import HealthCheck, settings
 
 pytest.importorskip("obstore")
 
-from tests.index.updates.test_state_machine import IndexDirectoryMachine
+from tests.support.index.directory_machine import IndexDirectoryMachine
 from tests.support.index.object_server import ObjectServer, object_server
 from tests.support.index.oracle_engine import OracleEngine
 from tests.support.index.store_gateway import Gateway

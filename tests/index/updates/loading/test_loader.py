@@ -6,27 +6,15 @@ from unittest.mock import Mock
 import pytest
 
 from benchmarks.workloads.saved_searches import KINDS, SavedSearches
-from tocsin.index.engines.registry import engine_named
+from tests.support.index.bound_templates import bind
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.updates.loading import loader, tracing
 from tocsin.index.updates.loading.splitting import split_records
-from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
-from tocsin.schemas.limits import DEFAULT_LIMITS
+from tocsin.schemas.codecs.json_codec import decode_subscription
 
 pytestmark = pytest.mark.core
 
 SHARED = ", ".join(f"'v{number}'" for number in range(40))
-
-
-def bind(bodies, engine="block", **options):
-    """Return the bound rows of each template, after checking their subscriptions."""
-    ids, records = [b"%d" % row for row in range(len(bodies))], [json.dumps(body).encode() for body in bodies]
-    found = list(loader.Loader(engine_named(engine), DEFAULT_LIMITS, **options).bind(*map(ByteRows.of, (ids, records))))
-    for rows, stored, stamp in found:
-        expected = [decode_subscription(str(row), records[row]) for row in rows]
-        assert stored.subscriptions() == expected
-        assert stamp.encode().to_list() == list(map(encode_subscription, expected))
-    return [one.rows.tolist() for one in found]
 
 
 def test_a_record_is_split_into_its_shape_and_its_literals():

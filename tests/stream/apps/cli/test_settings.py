@@ -60,11 +60,6 @@ def test_an_invalid_setting_is_a_usage_error_in_every_command(plain_event: str, 
         assert len(result.stderr.splitlines()) == 1, call
 
 
-def test_the_settings_page_is_up_to_date() -> None:
-    page = Path(__file__).parents[4] / "docs" / "settings.md"
-    assert page.read_text() == run_command("settings", "--markdown").stdout, "run `make docs`"
-
-
 def test_an_unreadable_schema_file_is_reported_before_brokers_are_contacted() -> None:
     wrong = ["events.format=avro", "events.schema_file=/no/such.avsc", "kafka.bootstrap_servers=localhost:1"]
     result = tocsin("run", *(f"--set={setting}" for setting in wrong))

@@ -5,11 +5,11 @@ import json
 import msgspec
 import pytest
 
-from tests.stream.workers.test_ratifier import task_of
-from tests.stream.workers.test_record_headers import batch_of
-from tests.stream.workers.test_shard_tasks import run_tasks
 from tests.support.stream.command_line import CommandLine
 from tests.support.stream.ratification import publish_miscompiled, run_logged
+from tests.support.stream.ratifying_tasks import task_of
+from tests.support.stream.worker_records import batch_of
+from tests.support.stream.worker_tasks import run_tasks
 from tocsin.index.api.projection import Projection
 from tocsin.index.segments.storage.directory import IndexDirectory
 from tocsin.schemas.filters.parser import parse_filter

@@ -4,10 +4,11 @@ import json
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 import pytest
 
-from tests.stream.workers.test_warm_up import ROOT, compiled
+from tests.support.index.compiled_kernels import compiled
 from tocsin.index.api.warm_up.steps import DEMO, DEMO_WORDS, warm_up
 from tocsin.index.engines.block.matching.chunks.spans import DEFAULT_WIDTHS
 from tocsin.index.engines.registry import engine_named
@@ -50,7 +51,9 @@ def print_kernels():
 @pytest.fixture(scope="module")
 def kernels():
     program = "from tests.stream.apps.demo.test_kernels import print_kernels; print_kernels()"
-    done = subprocess.run([sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", program], cwd=Path(__file__).parents[4], capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 

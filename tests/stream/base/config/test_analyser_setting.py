@@ -12,9 +12,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.stream.base.config.test_engine_setting import records
 from tests.support.stream import console
-from tests.support.stream.worker_records import absorb_task
+from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.search.reader import IndexReader
 from tocsin.index.segments.manifest import latest

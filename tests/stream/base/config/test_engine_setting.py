@@ -14,7 +14,7 @@ import pytest
 
 from tests.contract.support import KEYWORDS, RANKED
 from tests.support.stream.console import run_command
-from tests.support.stream.worker_records import absorb_task
+from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.engines.registry import ENGINES, check_segment_engine
 from tocsin.index.segments.manifest import latest
 from tocsin.index.updates.writer import IndexWriter
@@ -35,7 +35,7 @@ AFTER_WARM_UP = """
 import json, sys, tempfile
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.stream.workers.warm_up import build_segment, match, warm_up
-from tests.stream.workers.test_warm_up import compiled
+from tests.support.index.compiled_kernels import compiled
 
 left = {}
 for engine in sys.argv[1:]:
@@ -52,19 +52,6 @@ for engine in sys.argv[1:]:
     left |= {kernel: engine for kernel in compiled() - before}
 print(json.dumps(left))
 """
-
-
-def records(*entries: tuple[bytes | None, dict[str, Any]], first: int = 0) -> pa.RecordBatch:
-    count = len(entries)
-    return pa.record_batch(
-        {
-            "key": pa.array([key for key, _ in entries], pa.binary()),
-            "value": pa.array([json.dumps(value).encode() for _, value in entries], pa.binary()),
-            "partition": pa.array([0] * count, pa.int32()),
-            "offset": pa.array(range(first, first + count), pa.int64()),
-            "millis": pa.array([0] * count, pa.int64()),
-        }
-    )
 
 
 def index_batch(index: Path, engine: str, batch: pa.RecordBatch) -> Answer:

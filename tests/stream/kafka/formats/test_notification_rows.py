@@ -8,8 +8,8 @@ import msgspec
 import pyarrow as pa
 import pytest
 
-from tests.stream.workers.test_shard_tasks import index_entries, run_tasks
 from tests.support.stream.worker_records import RECORDS
+from tests.support.stream.worker_tasks import index_entries, run_tasks
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.codecs.json_codec import decode_event

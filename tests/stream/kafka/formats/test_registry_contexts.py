@@ -11,9 +11,10 @@ import pyarrow as pa
 import pytest
 
 from tests.e2e.registry import RegistryHandler
-from tests.stream.workers.test_shard_tasks import index_of, output
 from tests.support.schemas.avro_records import body, record_of
+from tests.support.stream.shard_workload import index_of
 from tests.support.stream.worker_records import records
+from tests.support.stream.worker_tasks import output
 from tocsin.schemas.codecs.avro_codec import add_registry_prefix
 from tocsin.schemas.codecs.registry.lookup import RegistryUnavailable, SchemaCache
 from tocsin.schemas.errors import ValidationError

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from tests.support.stream.checkpoints import write_batches
 from tocsin.index.segments.manifest import EMPTY, Manifest
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.kafka.topic_identity import TopicIdentity
@@ -22,19 +23,6 @@ EVENTS = TopicIdentity("cluster-1", "events", "id-2", 2)
 
 def _manifest(absorbed: dict[int, int], source: str = str(SUBSCRIPTIONS)) -> Manifest:
     return msgspec.structs.replace(EMPTY, version=3, absorbed=absorbed, source=source)
-
-
-def _checkpoint(folder: Path, topic: str, *ends: dict[int, int], done: int) -> Path:
-    """Write a checkpoint with one offsets file per started batch and ``done`` commit files."""
-    (folder / "offsets").mkdir(parents=True)
-    (folder / "commits").mkdir()
-    (folder / "metadata").write_text('{"id":"query"}')
-    for number, end in enumerate(ends):
-        body = json.dumps({topic: {str(partition): offset for partition, offset in end.items()}})
-        (folder / "offsets" / str(number)).write_text(f"v1\n{{}}\n{body}")
-    for number in range(done):
-        (folder / "commits" / str(number)).write_text("v1\n{}")
-    return folder
 
 
 class TestIndex:
@@ -91,9 +79,9 @@ class TestEvents:
         assert self.check(tmp_path, {0: 90, 1: 8}) == ({0: 90, 1: 8}, []), "at the end too"
 
     def test_lost_group_offsets_matter_only_if_a_batch_was_interrupted(self, tmp_path: Path) -> None:
-        idle = _checkpoint(tmp_path / "idle", "events", {0: 5, 1: 5}, done=1)
+        idle = write_batches(tmp_path / "idle", "events", {0: 5, 1: 5}, done=1)
         assert self.check(idle, {}) == ({0: 5, 1: 5}, [])
-        under_way = _checkpoint(tmp_path / "busy", "events", {0: 5, 1: 5}, {0: 9, 1: 5}, done=1)
+        under_way = write_batches(tmp_path / "busy", "events", {0: 5, 1: 5}, {0: 9, 1: 5}, done=1)
         words = (
             r"no committed offsets for the group job-events.*from offsets \{0: 5, 1: 5\} to \{0: 9, 1: 5\}, was "
             r"committed\..*'tocsin listen --from-beginning'.* Alternatively, remove the checkpoint folder .* match all"
@@ -104,22 +92,22 @@ class TestEvents:
 
     def test_checkpoint_deleted_under_a_running_job_is_rejected(self, tmp_path: Path) -> None:
         """Spark wrote later batches into it, but not the metadata file."""
-        checkpoint = _checkpoint(tmp_path / "c", "events", {0: 5, 1: 5}, done=1)
+        checkpoint = write_batches(tmp_path / "c", "events", {0: 5, 1: 5}, done=1)
         (checkpoint / "metadata").unlink()
         with pytest.raises(TocsinError, match=r"has no metadata file: it was .* deleted.*; remove the checkpoint"):
             self.check(checkpoint, {0: 5, 1: 5})
 
     def test_interrupted_first_batch_resumes_at_the_start_offsets(self, tmp_path: Path) -> None:
         """The offsets committed at startup prove that the batch itself was not committed."""
-        first = _checkpoint(tmp_path / "first", "events", {0: 5, 1: 5}, done=0)
+        first = write_batches(tmp_path / "first", "events", {0: 5, 1: 5}, done=0)
         assert self.check(first, {0: 0, 1: 0}) == ({0: 0, 1: 0}, [])
-        after_an_empty_one = _checkpoint(tmp_path / "second", "events", {0: 0, 1: 0}, {0: 5, 1: 5}, done=1)
+        after_an_empty_one = write_batches(tmp_path / "second", "events", {0: 0, 1: 0}, {0: 5, 1: 5}, done=1)
         assert self.check(after_an_empty_one, {0: 0, 1: 0}) == ({0: 0, 1: 0}, [])
         with pytest.raises(TocsinError, match=r"unknown whether .* from offsets \{0: 0, 1: 0\} to \{0: 5, 1: 5\}, was"):
             self.check(first, {})
 
     def test_rewound_group_is_rejected(self, tmp_path: Path) -> None:
-        checkpoint = _checkpoint(tmp_path / "c", "events", {0: 5, 1: 5}, done=1)
+        checkpoint = write_batches(tmp_path / "c", "events", {0: 5, 1: 5}, done=1)
         with pytest.raises(TocsinError, match="partition 1 of events up to offset 5, but the group job-events is at 4"):
             self.check(checkpoint, {0: 5, 1: 4})
 
@@ -128,7 +116,7 @@ class TestEvents:
             self.check(tmp_path, {0: 91})
 
     def test_deleted_events_are_an_error_until_the_checkpoint_is_removed(self, tmp_path: Path) -> None:
-        checkpoint = _checkpoint(tmp_path / "c", "events", {0: 5, 1: 5}, done=1)
+        checkpoint = write_batches(tmp_path / "c", "events", {0: 5, 1: 5}, done=1)
         words = r"3 events of events were deleted before they were matched: partition 1 offsets 5 to 7; .* remove the"
         with pytest.raises(TocsinError, match=words):
             self.check(checkpoint, {0: 5, 1: 5}, beginnings={0: 0, 1: 8})

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import uuid
 from contextlib import closing
 from pathlib import Path
@@ -12,13 +11,13 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.support.stream.checkpoints import offsets, write_checkpoint
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.waiting import wait_for
 from tocsin.index.segments.pins import pin_latest, pins
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import SourceTopics
-from tocsin.stream.commit.checkpoint import create_checkpoint
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topic_identity import fetch_identity
@@ -57,27 +56,6 @@ def ends(broker):
     with clients.BrokerMetadata(settings_of_its_own(broker)) as metadata:
         wait_for(lambda: metadata.beginnings(CUT) == {0: 0, 1: 30}, 30)
         yield metadata
-
-
-def offsets(pair):
-    """Convert the offsets of partitions 0 and 1; None stands for a missing one."""
-    return {partition: offset for partition, offset in enumerate(pair) if offset is not None}
-
-
-def write_checkpoint(folder, topics, positions, interrupted):
-    """Write the initial offsets and then each micro-batch's end offsets, the same for all topics."""
-    if not positions:
-        return
-    source = SourceTopics(topics)
-    initial, *batches = (dict.fromkeys(topics, offsets(pair)) for pair in positions)
-    create_checkpoint(folder, str(source), source.join(initial))
-    (folder / "metadata").write_text('{"id":"query"}')
-    for name in ("offsets", "commits"):
-        (folder / name).mkdir()
-    for number, end in enumerate(batches):
-        (folder / "offsets" / str(number)).write_text("v1\n{}\n" + json.dumps(end))
-    for number in range(len(batches) - interrupted):
-        (folder / "commits" / str(number)).write_text("v1\n{}")
 
 
 class Group:

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.stream.state.startup.test_offset_checks import _checkpoint
 from tests.support.index.crash import build, written
 from tests.support.local import local
 from tests.support.pinned import pinned_before
+from tests.support.stream.checkpoints import write_batches
 from tocsin.index.segments.manifest import SegmentEntry, latest, latest_version, publish, versions
 from tocsin.index.segments.pins import pin_latest, pins, unpin_all
 from tocsin.index.segments.storage import array_file
@@ -38,7 +38,7 @@ INDEXED = 9
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     root = tmp_path_factory.mktemp("recovery") / "index"
     build(root)
-    _checkpoint(root / "progress", TOPIC, {0: INDEXED - 1}, {0: INDEXED}, {0: INDEXED + 1}, done=2)
+    write_batches(root / "progress", TOPIC, {0: INDEXED - 1}, {0: INDEXED}, {0: INDEXED + 1}, done=2)
     return root
 
 
@@ -49,7 +49,7 @@ class Job:
         self.index = folder / "index"
         self.layout = IndexDirectory.of(self.index)
         self.checkpoint = folder / "checkpoint" / "events"
-        _checkpoint(self.checkpoint, "events", *({0: end} for end in range(9)), done=8)
+        write_batches(self.checkpoint, "events", *({0: end} for end in range(9)), done=8)
 
     def heal(self) -> list[str]:
         logged: list[str] = []
@@ -303,7 +303,7 @@ def test_invalid_metadata_file_is_reported_with_a_remedy(content: bytes, job: Jo
 
 @pytest.mark.parametrize("line", ["5", "[]", '{"subs": 7}', '{"subs": {"0": "x"}}', '{"subs": {"zero": 1}}', '{"subs'])
 def test_invalid_offsets_file_is_reported_by_name(line: str, tmp_path: Path) -> None:
-    _checkpoint(tmp_path / "query", TOPIC, {0: 3}, done=1)
+    write_batches(tmp_path / "query", TOPIC, {0: 3}, done=1)
     file = tmp_path / "query" / "offsets" / "0"
     assert batch_end_offsets(file.parent.parent, 0, TOPIC) == {0: 3}
     file.write_text(f"v1\n{{}}\n{line}\n")

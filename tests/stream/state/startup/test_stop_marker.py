@@ -10,7 +10,7 @@ from confluent_kafka.admin import NewPartitions
 from msgspec import msgpack
 from msgspec.structs import replace
 
-from tests.stream.state.startup.test_positions import write_checkpoint
+from tests.support.stream.checkpoints import write_checkpoint
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError

@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.candidates import candidates
+from tests.support.index.event_statistics import observed
 from tests.support.strategies import ATTRIBUTES, events, rich_events, rich_subscriptions, values
 from tocsin.index.contract.engine import EstimatingEngine, Parts
 from tocsin.index.engines.block.building.predicates.graph import Graph
@@ -19,14 +20,12 @@ from tocsin.index.engines.block.building.predicates.terms import Terms
 from tocsin.index.engines.block.building.predicates.value_tests import Needles
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.events.observed.collector import StatisticsCollector
 from tocsin.index.events.observed.histogram import Histogram
 from tocsin.index.events.observed.statistics import (
     AttributeStatistics,
     EventStatistics,
     attribute_key,
     bounded_key,
-    total,
 )
 from tocsin.index.primitives.columns.terms import Dictionary, bytes_value, value_bytes
 from tocsin.schemas.expression import And, Contains, Exists, Expression, In, Matches, Or, Range, Within
@@ -52,15 +51,6 @@ def any_statistics(draw: st.DrawFn) -> EventStatistics:
     return EventStatistics(
         draw(counts), draw(counts), draw(counts), draw(st.dictionaries(names, attribute, max_size=6))
     )
-
-
-def observed(*sample_events: Event) -> EventStatistics:
-    found = []
-    for first in range(0, len(sample_events), 64):
-        collector = StatisticsCollector()
-        collector.see(EventBlock.from_events(sample_events[first : first + 64]))
-        found.append(collector.take())
-    return total(found)
 
 
 @settings(max_examples=60, deadline=None)

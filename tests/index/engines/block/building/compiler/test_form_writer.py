@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from tests.contract.support import agree, numbered
-from tests.contract.test_routes import FUNCTION_EXAMPLES, PREDICATE_EXAMPLES
+from tests.support.leaf_examples import FUNCTION_EXAMPLES, PREDICATE_EXAMPLES
 from tocsin.index.contract.form import COMPILER_VERSION
 from tocsin.index.engines.block.building.compiler.form_writer import compile_form
 from tocsin.index.engines.block.engine import BlockEngine

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parent.parent
+ROOT = Path(__file__).parents[2]
 
 ASSUMED = {
     "dataframes": "from pyspark.sql import DataFrame, SparkSession\nspark: SparkSession\nrecords: DataFrame\n",

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.index.alert_pair import check_timeline, find_timelines
 
-TIMELINES = find_timelines((Path(__file__).parents[3] / "docs" / "prices.md").read_text())
+TIMELINES = find_timelines((Path(__file__).parents[2] / "docs" / "prices.md").read_text())
 
 
 @pytest.mark.filterwarnings("error")

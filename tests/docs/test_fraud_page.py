@@ -11,7 +11,7 @@ from tests.support.index.alert_pair import check_timeline, find_timelines
 from tocsin import Matcher
 from tocsin.stream.base.config.settings import load_settings
 
-PAGE = (Path(__file__).parents[3] / "docs" / "fraud.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs" / "fraud.md").read_text()
 TIMELINES = find_timelines(PAGE)
 FILTERS = re.findall(r"^\| `(.*)` \| `(.*)` \| (yes|no) \|", PAGE, re.MULTILINE)
 

@@ -9,7 +9,7 @@ import pytest
 from tocsin.stream.apps.client.writing.events import parse_headers
 from tocsin.testing import MemoryClient
 
-PAGE = (Path(__file__).parents[4] / "docs" / "routing.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs" / "routing.md").read_text(encoding="utf-8")
 
 
 def section(title):

@@ -13,7 +13,7 @@ from tocsin.schemas.codecs.notification_codec import decode_event_notification, 
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.filters.parser import format_filter
 
-PAGE = Path(__file__).parents[3] / "docs" / "records.md"
+PAGE = Path(__file__).parents[2] / "docs" / "records.md"
 
 
 def section(title):

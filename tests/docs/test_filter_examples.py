@@ -9,38 +9,16 @@ from typing import Any, get_args
 
 import pytest
 
-from tocsin.schemas.codecs.json_codec import decode_event
+from tests.support.schemas.filter_examples import PAGE, blocks, event_of, examples
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import COUNT, FIELDS, And, Derive, Expression, Leaf, Not, Or
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions.derived import PUBLIC_FUNCTIONS
-from tocsin.schemas.functions.instants import parse_instant
-from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.reference import oracle
 
 pytestmark = pytest.mark.core
 
-DOCS = Path(__file__).parents[3] / "docs"
-PAGE = "".join((DOCS / name).read_text(encoding="utf-8") for name in ("filters.md", "text-search.md", "prices.md"))
-MORE = (Path(__file__).parents[2] / "data" / "filter-examples.md").read_text(encoding="utf-8")
-
-
-def blocks(kind: str, page: str = PAGE) -> list[str]:
-    """Return the fenced blocks of one kind."""
-    return re.findall(rf"^```{kind}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-
-
-def examples(page: str = PAGE) -> Iterator[tuple[str, list[tuple[str, str]]]]:
-    """Yield each filter with its pairs of documented result and event."""
-    for block in blocks("filter", page):
-        text, *rest = re.split(r"^(matches.*?|does not match) +(?=\{)", block, flags=re.MULTILINE)
-        yield text, list(zip(rest[::2], rest[1::2], strict=True))
-
-
-def event_of(text: str) -> Event:
-    """Decode an event of the page, with the time that the page states."""
-    (time,) = re.findall(r"on this page have the time `(.*?)`", PAGE)
-    return decode_event(text.encode(), parse_instant(time))
+MORE = (Path(__file__).parents[1] / "data" / "filter-examples.md").read_text(encoding="utf-8")
 
 
 def verdicts() -> list[Any]:

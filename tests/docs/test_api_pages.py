@@ -10,7 +10,7 @@ import pytest
 
 import tocsin
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[2]
 REFERENCE = ROOT / "docs" / "api.md"
 
 

@@ -7,7 +7,7 @@ import pytest
 
 import tocsin
 
-PAGE = (Path(__file__).parents[3] / "docs" / "connect.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs" / "connect.md").read_text(encoding="utf-8")
 EXAMPLES = [part.split("```", 1) for part in PAGE.split("```json\n")[1:]]
 
 

@@ -1,0 +1,21 @@
+"""Lets the process behave as if PyStemmer were not installed."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from unittest import mock
+
+from tocsin.schemas.codecs import wire_subscription
+from tocsin.schemas.functions import stems
+
+
+@contextmanager
+def without_pystemmer():
+    stems._stem_word.cache_clear()
+    wire_subscription._filter_cache.cache_clear()
+    with (
+        mock.patch.dict("sys.modules", Stemmer=None),
+        mock.patch.object(stems, "_package", stems._package.__wrapped__),
+        mock.patch.object(stems, "_STEMMERS", stems._Stemmers()),
+    ):
+        yield

@@ -1,0 +1,21 @@
+"""Reads a topic's committed records."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+from tests.support.waiting import wait_for
+from tocsin.stream.kafka.committed import CommittedReader
+
+
+def committed(settings, topic):
+    records = []
+    with closing(CommittedReader(settings, (topic,), lambda record, _: records.append(record))) as reader:
+        ends = reader.ends()
+
+        def is_at_end():
+            reader.poll(0.05)
+            return reader.reached(ends)
+
+        wait_for(is_at_end, 60)
+    return records
