@@ -5,7 +5,7 @@
 ##   make console        show the same flights in the web console, until Ctrl-C
 ##   make test           run the core tests of every package, and a job on a real broker and Spark
 ##   make test-fast      run the core tests that need no Java
-##   make check          check formatting, lint, types and import layers
+##   make check          check formatting, lint, types and imports
 ##   make clean          delete all generated files, including .venv
 ##
 ## Longer tests
@@ -126,6 +126,7 @@ check: $(VENV)/.has-dev
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy --strict
 	$(BIN)/lint-imports
+	$(BIN)/python tests/check_imports.py
 
 compare: $(VENV)/.has-kernels
 	@$(COMPILE)
