@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, quiet, running_job
+from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, quiet, running_job, started
 from tests.support.stream.forced_splits import PIECE_SIZE, force_splits, split_passes
 from tests.support.stream.scrape import get, samples
 from tests.support.waiting import wait_for
@@ -201,9 +201,15 @@ def test_a_backlog_is_split_by_itself_until_that_fails(broker, spark, tmp_path, 
     monkeypatch.setattr(batch_size, "MIN_EVENTS", 20)
     monkeypatch.setattr(batch_size, "MAX_EVENTS", 20)
     harm(monkeypatch)
-    with running_job(broker.bootstrap_servers, tmp_path, spark=spark, commit=commit) as (job, client):
+    topics = Topics()
+    second = f"{topics.prefix}.clicks"
+    settings = {"commit": commit, "topics.events": f"{topics.events},{second}"}
+    job = JobUnderTest(broker.bootstrap_servers, topics, tmp_path, spark, **settings)
+    ensure_topics(job.settings)
+    with started(job, broker.bootstrap_servers) as client:
         publisher = begin(job, client)
-        publisher.send(100)
+        publisher.send(100, second, 1)
+        publisher.send(10)
         publisher.check()
         assert job.process.log.read_text().count("a split micro-batch has failed") == 1
         metrics = samples(get(f"{read_holder(job.folder / 'index').endpoint}/metrics")[1])
