@@ -9,6 +9,7 @@ import os
 import re
 import signal
 import sys
+import threading
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
 
@@ -44,7 +45,14 @@ def default_logging():
 
 @pytest.fixture
 def caplog(caplog, monkeypatch):
-    """The fixture of pytest, in plain text. After an SQL error, PySpark sets a JSON formatter before each test."""
+    """The fixture of pytest, in plain text, and without the late reports of earlier tests' Kafka clients."""
+    earlier = set(threading.enumerate()) - {threading.current_thread()}
+
+    def is_own(record):
+        return record.name != "tocsin.kafka" or threading.current_thread() not in earlier
+
+    monkeypatch.setattr(caplog.handler, "filters", [is_own])
+    # After an SQL error, PySpark sets a JSON formatter before each test.
     monkeypatch.setattr(caplog.handler, "format", logging.Formatter().format)
     return caplog
 

@@ -1,5 +1,6 @@
 """Feeds as they are on the web: each field comes from the right element, and a repair is never silent."""
 
+import sys
 import time
 
 import pytest
@@ -239,7 +240,7 @@ def test_repetitive_text_takes_linear_time(read, piece):
     item = "".join(f"<{name}>{piece * 20_000} </{name}>" for name in ("description", "title", "author", "pubDate"))
     start = time.process_time()
     assert len(read(rss(item))[0]) == 1
-    assert time.process_time() - start < 5
+    assert time.process_time() - start < (25 if sys.gettrace() else 5)  # make coverage traces every line
 
 
 def test_a_missing_quote_hides_no_item(read):
