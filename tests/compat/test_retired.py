@@ -5,11 +5,14 @@ import pickle
 import numpy as np
 import pytest
 
+from tocsin.index.api.memory_index import MemoryIndex, live_subscriptions
 from tocsin.index.columns.byte_rows import ByteRows
+from tocsin.index.engines.registry import engine_named
 from tocsin.index.events.observed.histogram import Histogram
 from tocsin.index.events.observed.selectivity import AttributeSelectivity
 from tocsin.index.events.observed.statistics import AttributeStatistics
 from tocsin.index.logic import normal_form
+from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.expression import In
 from tocsin.stream.commands.support import open_index
 from tocsin.stream.config.settings import load_settings
@@ -40,6 +43,17 @@ def test_a_class_is_unpickled_from_its_old_module():
 def test_a_module_has_only_its_own_retired_names():
     with pytest.raises(AttributeError, match="normal_form' has no attribute 'parse_event'"):
         _ = normal_form.parse_event
+
+
+def test_the_live_subscriptions_of_a_segment_leave_out_the_deleted():
+    subscriptions = [decode_subscription(f"s{n}", b'{"filter": "a = %d"}' % n) for n in range(10)]
+    index = MemoryIndex(engine_named("block"))
+    index.put(subscriptions)
+    index.snapshot()
+    index.remove("s0")
+    [segment] = index.snapshot().segments
+    assert len(segment.dead) == 1
+    assert sorted(live_subscriptions(segment), key=lambda one: one.id) == subscriptions[1:]
 
 
 def test_a_tally_adds_an_encoded_one():

@@ -11,9 +11,11 @@ from base64 import b64encode
 from collections import Counter
 from contextlib import closing
 
+import pyarrow as pa
 import pytest
 
 from tests.support.stream.indexing import Indexing
+from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.quota import set_produce_quota
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
@@ -24,6 +26,7 @@ from tocsin.stream.commit.budget import THROTTLED, TransactionBudget
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.transaction_parts import separate_dead_letters
+from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.queries import worker_pass
 
 CAPACITY = 30_000
@@ -115,6 +118,22 @@ def test_an_event_that_cannot_fit_is_named_with_the_setting(job_with, transactio
     with pytest.raises(TocsinError, match=rf"offset 7 of partition 1 of {topic} .*job\.transaction_timeout_ms.*raise"):
         job.start().batch()
     assert delivered(job) == once("ab", [event for event in events if event < (1, 7)])
+
+
+@pytest.mark.parametrize("in_columns", [False, True], ids=["rows", "columns"])
+def test_a_record_that_cannot_fit_is_named_by_its_key(broker, transactions, in_columns):
+    settings = settings_of_its_own(broker)
+    ensure_topics(settings)
+    records = {b"before": b"1", b"large": b"2" * 2 * CAPACITY, b"after": b"3"}
+    part = [(rows.NOTIFICATION, key, value) for key, value in records.items()]
+    if in_columns:
+        part = pa.table(rows.record_batch(rows.NOTIFICATION, list(records), list(records.values())))
+    with (
+        closing(TransactionalOutput(settings, "events", settings.topics.events, 1)) as output,
+        pytest.raises(TocsinError, match=r"the record with the key b'large' .*job\.transaction_timeout_ms"),
+    ):
+        output.commit_at(part, None)
+    assert [value for values in transactions for value in values] == [b"1"]
 
 
 def test_a_restart_between_the_transactions_of_one_round_repeats_no_alert(job_with, transactions, monkeypatch):

@@ -76,6 +76,7 @@ def test_the_values_of_each_row_need_no_further_template(body):
         ("a = 'x#'", "a = 'it''s'"),
         ("t has all ('x#', 'y')", "t has all ('Y', 'y')"),
         ("t has 'x#'", "t has '#x'"),
+        ("t has 'x#' within 3 words of 'y'", "t has '#x' within 3 words of 'y'"),
         ("p within 5 km of (#, 2)", "p within 5 km of (91, 2)"),
         ("a = 'x#' and a != 'y'", "a = 'y' and a != 'y'"),
         ("a in (1,#)", "a in (1,000)"),
