@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,8 @@ from tocsin.stream.base.jvm import jars
 
 MAIN_CLASS = "StreamsPeer"
 
-JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xmx1g")
+HUGE_PAGES = ("-XX:+UseTransparentHugePages",) if sys.platform == "linux" else ()
+JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xmx1g", *HUGE_PAGES)
 """The heap is that of the job's JVM."""
 
 KAFKA_STREAMS = jars.Jar(
