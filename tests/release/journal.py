@@ -1,19 +1,14 @@
 """A pytest plugin that records the tests that pass, and leaves them out of the next run with the same ``--journal``."""
 
-from collections import Counter
 from pathlib import Path
 
 import pytest
 
 PASSED = "passed.txt"
-SKIPPED = "skipped.txt"
-
-RUNS_ELSEWHERE = "runs in the process of the next test"
-"""The one reason for a skip that leaves nothing untested."""
 
 
 def pytest_addoption(parser):
-    parser.addoption("--journal", type=Path, help="folder for the passed tests and the reasons for skips")
+    parser.addoption("--journal", type=Path, help="folder for the passed tests")
 
 
 def pytest_configure(config):
@@ -25,7 +20,8 @@ class Journal:
         self._folder = config.getoption("journal").absolute()
         self._is_worker = hasattr(config, "workerinput")  # xdist repeats a worker's reports in the main process
         file = self._folder / PASSED
-        self._earlier = set(file.read_text(encoding="utf-8").splitlines() if file.exists() else ())
+        text = file.read_text(encoding="utf-8", errors="replace") if file.exists() else ""
+        self._earlier = set(text.split("\n")[:-1])  # a line that was cut off could name another test
         self._not_passed = set()
 
     def pytest_collection_modifyitems(self, config, items):
@@ -42,12 +38,3 @@ class Journal:
     def pytest_sessionfinish(self, session, exitstatus):
         if exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and self._earlier:
             session.exitstatus = pytest.ExitCode.OK
-
-    def pytest_terminal_summary(self, terminalreporter):
-        if self._is_worker:
-            return
-        skipped = terminalreporter.stats.get("skipped", ())
-        reasons = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in skipped)
-        del reasons[RUNS_ELSEWHERE]
-        text = "; ".join(f"{count} skipped: {reason}" for reason, count in sorted(reasons.items()))
-        (self._folder / SKIPPED).write_text(text, encoding="utf-8")

@@ -8,9 +8,12 @@ from __future__ import annotations
 import hashlib
 import os
 import re
+import shlex
 import shutil
+import signal
 import subprocess
 import time
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple
@@ -21,12 +24,12 @@ from benchmarks.support import command
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import read_rows, require_folder, write_json
 from benchmarks.support.tables import format_table
-from tests.release.journal import SKIPPED
 from tocsin.schemas.errors import TocsinError
 
 FOLDER = Path("build/release-check")
-RESULTS = FOLDER / "results.json"
 FAULT_PROGRESS = "faults.json"
+SKIPPED = "skipped.txt"
+JOURNAL = "-p tests.release.journal --journal={folder}"
 
 UNHASHED = re.compile(
     r"""
@@ -51,14 +54,15 @@ class Check(NamedTuple):
 
 CHECKS = (
     Check("check"),
-    Check("upgrade-test"),
     Check("cluster-test", programs=("unshare", "nsenter", "ip", "weed")),
-    Check("container-test", programs=("docker or podman",)),
+    Check("container-test", programs=("docker info or podman info",)),
     Check("compare"),
-    Check("faults", arguments=f"--resume={{folder}}/{FAULT_PROGRESS}"),
+    # The default commit mode would skip the faults of tasks.
+    Check("faults", arguments=f"--commit=alternating --resume={{folder}}/{FAULT_PROGRESS}"),
     Check("version-ranges", programs=("python3.11 or micromamba", "python3.14 or micromamba")),
+    Check("upgrade-test", arguments=JOURNAL),
     Check("spark-versions"),
-    Check("test-all", arguments="-p tests.release.journal --journal={folder}"),
+    Check("test-all", arguments=JOURNAL),
 )
 """The quickest come first."""
 
@@ -81,16 +85,17 @@ def main(argv: Sequence[str] | None = None, checks: Sequence[Check] = CHECKS, ro
     options = parser.parse_args(argv)
     chosen = [] if options.report else command.select_by_prefix(parser, "check", targets, options.checks)
     require_folder(root / FOLDER)
-    results = read_rows(root / RESULTS, Result)
+    # A file for each check lets different checks run side by side.
+    files = {target: root / FOLDER / f"{target}.json" for target in targets}
     try:
         for check in (check for check in checks if check.target in chosen):
             code = hash_code(root)
-            if find_result(results, check.target, code).state != "passed":
-                results.append(run_check(check, code, root))
-                write_json(root / RESULTS, results)
+            runs = read_rows(files[check.target], Result)
+            if find_result(runs, check.target, code).state != "passed":
+                write_json(files[check.target], [*runs, run_check(check, code, root)])
     finally:
         code = hash_code(root)
-        rows = [find_result(results, target, code) for target in targets]
+        rows = [find_result(read_rows(file, Result), target, code) for target, file in files.items()]
         print(format_table(["Check", "Code", "Result", "Detail"], map(msgspec.structs.astuple, rows)), end="")
     return 0 if all(row.state == "passed" for row in rows) else 1
 
@@ -111,9 +116,8 @@ def hash_code(root: Path) -> str:
     return digest.hexdigest()[:12]
 
 
-def find_result(results: Sequence[Result], target: str, code: str) -> Result:
+def find_result(runs: Sequence[Result], target: str, code: str) -> Result:
     """Return a check's latest result on this code, or else the reason why it has none."""
-    runs = [result for result in results if result.target == target]
     if current := [result for result in runs if result.code == code]:
         return current[-1]
     if runs:
@@ -123,27 +127,68 @@ def find_result(results: Sequence[Result], target: str, code: str) -> Result:
 
 def run_check(check: Check, code: str, root: Path) -> Result:
     """Run a check, from where it stopped on this code."""
-    if missing := [need for need in check.programs if not any(map(shutil.which, need.split(" or ")))]:
+    if missing := [need for need in check.programs if not any(map(is_available, need.split(" or ")))]:
         return Result(check.target, code, "skipped", f"needs {', '.join(missing)}")
     folder = root / FOLDER / code / check.target
     require_folder(folder)
-    # Even an empty ARGS is passed, because make would otherwise inherit that of "make release-check".
-    arguments = check.arguments.format(folder=folder.relative_to(root))
+    (folder / SKIPPED).write_bytes(b"")
     print(f"release-check: make {check.target}", flush=True)
     began = time.monotonic()
     try:
-        status = subprocess.call(["make", check.target, f"ARGS={arguments}"], cwd=root)
+        status = run_make(check, folder, root)
     finally:
         if has_changed := hash_code(root) != code:
             shutil.rmtree(folder)
     if has_changed:
         return Result(check.target, code, "out of date", "the code changed during the run")
+    reasons = "" if status else describe_skips(folder)
     (folder / FAULT_PROGRESS).unlink(missing_ok=True)  # resuming a finished run would only repeat its verdict
-    if status == 0 and (folder / SKIPPED).exists() and (reasons := (folder / SKIPPED).read_text(encoding="utf-8")):
+    if reasons:
         return Result(check.target, code, "skipped", f"{reasons}; no test failed")
     minutes = (time.monotonic() - began) / 60
     return Result(check.target, code, "failed" if status else "passed", f"{minutes:.0f} min")
 
 
+def is_available(program: str) -> bool:
+    """Return whether a program is installed. With arguments, it must also succeed: a client may lack its server."""
+    name, *arguments = program.split()
+    if shutil.which(name) is None:
+        return False
+    return not arguments or subprocess.run([name, *arguments], capture_output=True, check=False).returncode == 0
+
+
+def run_make(check: Check, folder: Path, root: Path) -> int:
+    """Return the exit code of a check's target. An interruption reaches it as Ctrl-C, so that it stops its servers."""
+    # Even an empty ARGS is passed, because make would otherwise inherit that of "make release-check".
+    words = ["make", check.target, f"ARGS={check.arguments.format(folder=folder.relative_to(root))}"]
+    # Both variables are replaced, because the caller's options could ignore errors or leave out tests.
+    options = shlex.join(["-p", "tests.release.skips", f"--skips={folder / SKIPPED}"])
+    variables = os.environ | {"MAKEFLAGS": "", "PYTEST_ADDOPTS": options}
+    make = subprocess.Popen(words, cwd=root, env=variables, start_new_session=True)
+    try:
+        return make.wait()
+    finally:
+        if make.poll() is None:
+            os.killpg(make.pid, signal.SIGINT)
+            make.wait()
+
+
+def describe_skips(folder: Path) -> str:
+    """Return the reasons for the tests and the kinds of fault that a run has left out."""
+    reasons = Counter((folder / SKIPPED).read_text(encoding="utf-8").splitlines())
+    if (folder / FAULT_PROGRESS).exists():
+        reasons.update(msgspec.json.decode((folder / FAULT_PROGRESS).read_bytes())["skipped"].values())
+    return "; ".join(f"{count} skipped: {reason}" for reason, count in sorted(reasons.items()))
+
+
+def interrupt_on_signals() -> None:
+    """Treat each request to stop as Ctrl-C, which a shell's background command would otherwise ignore."""
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # nohup
+        signal.signal(signal.SIGHUP, signal.default_int_handler)
+
+
 if __name__ == "__main__":
+    interrupt_on_signals()
     command.run(main, "release-check")

@@ -1,14 +1,17 @@
 """``make release-check`` on a tiny repository."""
 
 import re
+import signal
 import subprocess
 import sys
 
 import pytest
 
 from benchmarks.support.releases import ROOT
-from tests.release.journal import RUNS_ELSEWHERE
-from tests.release.run import CHECKS, Check, hash_code, main
+from tests.faults.report import Report
+from tests.release.run import CHECKS, FAULT_PROGRESS, FOLDER, Check, hash_code, main
+from tests.release.skips import RUNS_ELSEWHERE
+from tests.support.waiting import wait_for
 
 MAKEFILE = f"""
 good:
@@ -17,6 +20,8 @@ fragile:
 \techo fragile >> build/calls; test -e build/repaired
 editing:
 \ttouch new.py
+faults:
+\tcp build/report $(ARGS)
 test-all:
 \tPYTEST_DISABLE_PLUGIN_AUTOLOAD=1 PYTHONPATH="{ROOT}" "{sys.executable}" -m pytest $(OPTIONS) $(ARGS)
 """
@@ -45,9 +50,36 @@ def test_last(): pass
 def test_elsewhere(): pass
 """
 
+WAITING_SUITE = """
+import os
+import time
+
+def test_first():
+    with open("build/calls", "a") as file:
+        print("first", file=file)
+
+def test_waiting():
+    try:
+        os.mkdir("build/server")
+        while not os.path.exists("build/repaired"):
+            time.sleep(0.01)
+    finally:
+        os.rmdir("build/server")
+"""
+
+PROGRAM = """
+import sys
+from tests.release.run import *
+
+interrupt_on_signals()
+command.run(lambda: main([], CHECKS[-1:], Path(sys.argv[1])))
+"""
+
 
 @pytest.fixture
 def root(tmp_path):
+    tmp_path /= "a clone"
+    tmp_path.mkdir()
     subprocess.run(["git", "init", "--quiet"], cwd=tmp_path, check=True)
     (tmp_path / ".gitignore").write_text("build/\n__pycache__/\n")
     (tmp_path / "Makefile").write_text(MAKEFILE)
@@ -76,7 +108,7 @@ def test_every_check_is_a_make_target():
 
 
 def test_a_check_runs_until_it_has_passed_on_the_present_code(root, run, monkeypatch):
-    monkeypatch.setenv("MAKEFLAGS", " -- ARGS=inherited")
+    monkeypatch.setenv("MAKEFLAGS", "i -- ARGS=inherited")
     checks = [Check("fragile"), Check("good")]
     assert run(checks) == (["failed", "passed"], ["fragile", "good"])
     (root / "build/repaired").touch()
@@ -89,7 +121,65 @@ def test_a_check_runs_until_it_has_passed_on_the_present_code(root, run, monkeyp
 def test_a_check_that_cannot_run_is_skipped_with_the_reason(run):
     assert run([Check("good")], "--report") == (["skipped: not run to its end yet"], [])
     assert run([Check("good", ("no-such-program",))]) == (["skipped: needs no-such-program"], [])
+    assert run([Check("good", ("make --no-such-option",))]) == (["skipped: needs make --no-such-option"], [])
     assert run([Check("good", ("no-such-program or make",))]) == (["passed"], ["good"])
+
+
+def test_a_kind_of_fault_that_was_left_out_is_no_pass(root, run):
+    checks = [Check("faults", arguments=f"{{folder}}/{FAULT_PROGRESS}")]
+    Report(skipped={"full disk": "cannot mount"}).save(root / "build/report")
+    assert run(checks) == (["skipped: 1 skipped: cannot mount; no test failed"], [])
+    Report().save(root / "build/report")
+    assert run(checks) == (["passed"], [])
+
+
+def test_skips_and_expected_failures_count_in_a_check_without_a_journal(root, run, monkeypatch):
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-k nested")
+    (root / "test_tiny.py").write_text(
+        "import os, pytest\n"
+        "def test_nested(): assert 'PYTEST_ADDOPTS' not in os.environ\n"
+        "def test_skip(): pytest.skip('two\\nlines')\n"
+        "def test_known(): pytest.xfail()\n"
+    )
+    reasons = "1 skipped: test_tiny.py::test_known is expected to fail; 1 skipped: two lines"
+    assert run([Check("test-all")]) == ([f"skipped: {reasons}; no test failed"], [])
+
+
+def test_a_damaged_line_of_the_journal_leaves_out_no_test(root, run):
+    (root / "test_tiny.py").write_text(SUITE.partition("def test_failure")[0])
+    folder = root / FOLDER / hash_code(root) / "test-all"
+    folder.mkdir(parents=True)
+    (folder / "passed.txt").write_bytes(b"\xff\0\ntest_tiny.py::test_good")
+    assert run(CHECKS[-1:]) == (["passed"], ["good"])
+
+
+@pytest.fixture
+def other_run(root):
+    """Another process, which waits in the second test of its suite."""
+    (root / "test_tiny.py").write_text(WAITING_SUITE)
+    with subprocess.Popen([sys.executable, "-c", PROGRAM, root], cwd=ROOT, stdout=subprocess.PIPE) as process:
+        try:
+            wait_for((root / "build/server").exists, 60, "the suite did not start")
+            yield process
+        finally:
+            (root / "build/repaired").touch()
+
+
+def test_different_checks_run_side_by_side(root, run, other_run):
+    assert run([Check("good")]) == (["passed"], ["good"])
+    (root / "build/repaired").touch()
+    assert other_run.wait(60) == 0
+    assert run([Check("good"), CHECKS[-1]]) == (["passed", "passed"], [])
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_an_interrupted_check_cleans_up_and_resumes(root, run, other_run, number):
+    other_run.send_signal(number)
+    assert other_run.wait(60) == 130
+    assert not (root / "build/server").exists()
+    assert b"not run to its end yet" in other_run.stdout.read()
+    (root / "build/repaired").touch()
+    assert run(CHECKS[-1:]) == (["passed"], [])
 
 
 def test_a_run_during_an_edit_counts_for_neither_version(root, run):
