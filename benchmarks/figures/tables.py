@@ -80,7 +80,7 @@ CALLS = {"many": "Large blocks", "small_many": "32 at a time", "single": "One ev
 
 def format_sections(figures: Figures) -> dict[str, str]:
     """Return the Markdown of each generated section, by its name in the pages."""
-    if not all(astuple(figures)):
+    if not all(astuple(figures)) or len(figures.churn) < len(PEERS):
         raise TocsinError("the stored figures are incomplete; continue the run with --resume")
     return {
         "setting": _settings(figures),

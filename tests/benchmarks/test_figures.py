@@ -26,6 +26,13 @@ def test_the_pages_have_every_table_of_the_stored_run():
     assert [name for name, text in sections.items() if text not in "".join(pages)] == []
 
 
+def test_a_run_of_the_library_without_its_last_step_is_not_published():
+    figures = read_figures(STORED)
+    figures.churn.pop()
+    with pytest.raises(TocsinError, match="--resume"):
+        format_sections(figures)
+
+
 @pytest.mark.parametrize("part", Figures.__struct_fields__)
 def test_an_incomplete_run_is_not_published(part):
     figures = read_figures(STORED)
