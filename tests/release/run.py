@@ -30,6 +30,8 @@ FOLDER = Path("build/release-check")
 FAULT_PROGRESS = "faults.json"
 SKIPPED = "skipped.txt"
 JOURNAL = "-p tests.release.journal --journal={folder}"
+FAULTS = f"--commit=alternating --pause=0.1 --resume={{folder}}/{FAULT_PROGRESS} --table={{folder}}/faults.md"
+"""The default commit mode would skip the faults of tasks."""
 
 UNHASHED = re.compile(
     r"""
@@ -57,8 +59,7 @@ CHECKS = (
     Check("cluster-test", programs=("unshare", "nsenter", "ip", "weed")),
     Check("container-test", programs=("docker info or podman info",)),
     Check("compare"),
-    # The default commit mode would skip the faults of tasks.
-    Check("faults", arguments=f"--commit=alternating --resume={{folder}}/{FAULT_PROGRESS}"),
+    Check("faults", arguments=FAULTS),
     Check("version-ranges", programs=("python3.11 or micromamba", "python3.14 or micromamba")),
     Check("upgrade-test", arguments=JOURNAL),
     Check("spark-versions"),
