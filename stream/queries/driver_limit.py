@@ -13,8 +13,11 @@ from tocsin.stream.commit.progress import MAX_DRIVER_RECORDS
 RECENT_STEPS = 4
 """The number of steps that predict the driver's speed. A slow step lowers the limit for as long as it is among them."""
 
-MAX_SPARK_SECONDS = 1.0
+MAX_SPARK_SECONDS = 2.0
 """Spark is assumed to take at most this long for 1 MB. A longer step had more to do, or had to start the workers."""
+
+SLOW_FACTOR = 1.5
+"""A slow step takes this many times as long as Spark's. On busy cores, both times vary by about that much."""
 
 
 class _Step(NamedTuple):
@@ -42,7 +45,7 @@ class DriverLimit:
 
     def note_driver_step(self, records: int, seconds: float) -> None:
         """Note that the driver has read and indexed some records."""
-        is_slow = records > MAX_DRIVER_RECORDS and seconds > self._spark_seconds
+        is_slow = records > MAX_DRIVER_RECORDS and seconds > SLOW_FACTOR * self._spark_seconds
         self._steps.append(_Step(records, seconds, is_slow))
         self._declined_at = None
 
