@@ -50,9 +50,10 @@ class Setting(msgspec.Struct, frozen=True):
 
 
 class Figures(msgspec.Struct):
-    """The setting of each part, and the results. A result that has not been measured yet is empty."""
+    """The setting of each part, the parts that are unfinished, and the results. An unmeasured result is empty."""
 
     settings: dict[str, Setting] = {}
+    unfinished: set[str] = set()
     library: dict[str, list[LibraryRow]] = {}
     churn: list[ChurnRow] = []
     jobs: dict[str, backlog.Row] = {}
@@ -67,6 +68,7 @@ class Figures(msgspec.Struct):
     def reset(self, part: str, setting: Setting) -> None:
         """Drop a part's results, to measure them in another setting."""
         self.settings[part] = setting
+        self.unfinished.add(part)
         for field in PARTS[part]:
             getattr(self, field).clear()
 

@@ -113,6 +113,8 @@ def _measure(scale: float, only: str | None, resume: bool) -> Figures:
         for step in steps[part]:
             write_json(FILE, figures)
             console.rule(f"{step}: done at minute {(time.monotonic() - began) / 60:.1f}")
+        figures.unfinished.discard(part)
+        write_json(FILE, figures)
     return figures
 
 

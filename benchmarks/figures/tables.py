@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from statistics import median
 
-from msgspec.structs import astuple
-
 from benchmarks.alerts.costs import format_present_costs
 from benchmarks.alerts.run import format_rounds, format_states
 from benchmarks.backlog import run as backlog
@@ -80,7 +78,7 @@ CALLS = {"many": "Large blocks", "small_many": "32 at a time", "single": "One ev
 
 def format_sections(figures: Figures) -> dict[str, str]:
     """Return the Markdown of each generated section, by its name in the pages."""
-    if not all(astuple(figures)) or len(figures.churn) < len(PEERS):
+    if figures.unfinished:
         raise TocsinError("the stored figures are incomplete; continue the run with --resume")
     return {
         "setting": _settings(figures),

@@ -26,23 +26,32 @@ def test_the_pages_have_every_table_of_the_stored_run():
     assert [name for name, text in sections.items() if text not in "".join(pages)] == []
 
 
-def test_a_run_of_the_library_without_its_last_step_is_not_published():
-    figures = read_figures(STORED)
-    figures.churn.pop()
-    with pytest.raises(TocsinError, match="--resume"):
-        format_sections(figures)
+@pytest.mark.parametrize("part", PARTS)
+def test_a_run_is_published_only_after_its_last_step(part, tmp_path, monkeypatch):
+    stored = read_figures(STORED)
 
+    def stop_in_last_step(figures, *_):
+        for field in PARTS[part]:
+            setattr(figures, field, getattr(stored, field))
+        yield "all other steps"
+        raise KeyboardInterrupt
 
-@pytest.mark.parametrize("part", Figures.__struct_fields__)
-def test_an_incomplete_run_is_not_published(part):
-    figures = read_figures(STORED)
-    getattr(figures, part).clear()
+    monkeypatch.setenv(VARIABLE, str(tmp_path))
+    monkeypatch.setattr(run, "FILE", tmp_path / STORED.name)
+    monkeypatch.setattr(run, "describe_setting", lambda _: stored.settings[part])
+    monkeypatch.setattr(run, f"_measure_{part}", stop_in_last_step)
+    with pytest.raises(KeyboardInterrupt):
+        run._measure(1, part, resume=False)
     with pytest.raises(TocsinError, match="--resume"):
-        format_sections(figures)
+        format_sections(read_figures(run.FILE))
+
+    monkeypatch.setattr(run, f"_measure_{part}", lambda *_: ["the last step"])
+    run._measure(1, part, resume=True)
+    assert format_sections(read_figures(run.FILE)) == format_sections(stored)
 
 
 def test_each_result_belongs_to_one_part():
-    assert sorted(["settings", *PARTS[LIBRARY], *PARTS[JOB]]) == sorted(Figures.__struct_fields__)
+    assert sorted(["settings", "unfinished", *PARTS[LIBRARY], *PARTS[JOB]]) == sorted(Figures.__struct_fields__)
 
 
 @pytest.mark.parametrize(("measured", "kept"), [(JOB, LIBRARY), (LIBRARY, JOB)])
@@ -54,6 +63,7 @@ def test_measuring_one_part_keeps_the_figures_and_the_setting_of_the_other(measu
     for field in PARTS[measured]:
         assert not getattr(figures, field)
         setattr(figures, field, getattr(stored, field))
+    figures.unfinished.remove(measured)
     sections = format_sections(figures)
     assert [name for name, text in format_sections(stored).items() if text != sections[name]] == ["setting"]
     assert f"The {measured}: Tocsin 9.0.0. 96 cores" in sections["setting"]
