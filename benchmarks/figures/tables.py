@@ -9,7 +9,7 @@ from benchmarks.alerts.costs import format_present_costs
 from benchmarks.alerts.run import format_rounds, format_states
 from benchmarks.backlog import run as backlog
 from benchmarks.churn.peers import PEERS
-from benchmarks.figures.results import Figures
+from benchmarks.figures.results import PARTS, Figures
 from benchmarks.support.samples import (
     Samples,
     format_median,
@@ -78,7 +78,7 @@ CALLS = {"many": "Large blocks", "small_many": "32 at a time", "single": "One ev
 
 def format_sections(figures: Figures) -> dict[str, str]:
     """Return the Markdown of each generated section, by its name in the pages."""
-    if figures.unfinished:
+    if figures.unfinished or not all(getattr(figures, field) for fields in PARTS.values() for field in fields):
         raise TocsinError("the stored figures are incomplete; continue the run with --resume")
     return {
         "setting": _settings(figures),

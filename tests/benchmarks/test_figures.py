@@ -50,6 +50,14 @@ def test_a_run_is_published_only_after_its_last_step(part, tmp_path, monkeypatch
     assert format_sections(read_figures(run.FILE)) == format_sections(stored)
 
 
+@pytest.mark.parametrize("field", [*PARTS[LIBRARY], *PARTS[JOB]])
+def test_figures_without_a_result_are_not_published(field):
+    figures = read_figures(STORED)
+    getattr(figures, field).clear()
+    with pytest.raises(TocsinError, match="--resume"):
+        format_sections(figures)
+
+
 def test_each_result_belongs_to_one_part():
     assert sorted(["settings", "unfinished", *PARTS[LIBRARY], *PARTS[JOB]]) == sorted(Figures.__struct_fields__)
 
