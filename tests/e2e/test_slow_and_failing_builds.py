@@ -8,7 +8,7 @@ from tocsin.stream.kafka.topics import ensure_topics
 TIMEOUT_SECONDS = 30
 
 BAD = {"filter": "n = 2", "labels": {"bad": "yes"}}
-TOO_MANY_FOR_THE_DRIVER = {f"s{n}": {"filter": "n = 0"} for n in range(5_000)}
+TOO_MANY_FOR_THE_DRIVER = {f"s{n}": {"filter": "n = 0", "labels": {"padding": "x" * 500}} for n in range(5_000)}
 
 SITE = """
 import sys, time
