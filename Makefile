@@ -65,6 +65,9 @@ WORKERS ?= 3
 # -rfEs adds the reasons for skipped tests, such as a missing browser, to the summary.
 PYTEST = $(BIN)/pytest -n $(WORKERS) --no-loadscope-reorder -rfEs
 
+# pip records the version, so a new one must be installed again.
+METADATA = pyproject.toml requirements.lock src/tocsin/_distribution.py
+
 .PHONY: help release-check cluster-test demo console setup wheel test test-long test-all test-fast coverage upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
 
 help:
@@ -188,15 +191,15 @@ site: $(VENV)/.has-site
 java:
 	@sh deploy/java.sh
 
-$(VENV)/.has-demo: pyproject.toml requirements.lock
+$(VENV)/.has-demo: $(METADATA)
 	@sh deploy/environment.sh $(VENV) demo
 	@touch $@
 
-$(VENV)/.has-dev: pyproject.toml requirements.lock
+$(VENV)/.has-dev: $(METADATA)
 	@sh deploy/environment.sh $(VENV) dev
 	@touch $@
 
-$(VENV)/.has-site: pyproject.toml requirements.lock
+$(VENV)/.has-site: $(METADATA)
 	@sh deploy/environment.sh $(VENV) site
 	@touch $@
 
