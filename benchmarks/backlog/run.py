@@ -8,26 +8,27 @@ Spark pipeline or, for the patterns, event-ruler in Kafka Streams. The latency i
 first half minute, and again after a warm-up of five minutes, in which each JVM compiles its code. The job then drains
 backlogs, while no generator or consumer runs.
 
+A shared machine's speed can halve within minutes, so Kafka Streams and the first job take turns in each round.
+
 Command: ``python -m benchmarks.backlog [--workload flights many few] [--contenders driver auto 0.5.0 streams]``
 """
 
 from __future__ import annotations
 
 import argparse
-import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack
 from functools import partial
+from itertools import chain
 from statistics import median
-from typing import NamedTuple
 
-import msgspec
-import numpy as np
 from rich.console import Console
 
 from benchmarks.backlog.patterns import MATCHING_SHARES, OutputCheck, patterns
 from benchmarks.backlog.streams_peer import peer_command
+from benchmarks.backlog.trial import EMPTY, STREAMS, WARM_UP_SECONDS, Effort, Row, Trial, take_turns
 from benchmarks.harness.empty_pipeline import pipeline_command
-from benchmarks.harness.flights import flights, running_job
+from benchmarks.harness.flights import RunningJob, flights, running_job
 from benchmarks.harness.job import Command
 from benchmarks.support import command, tables
 from benchmarks.support.releases import RELEASES, check_out
@@ -36,76 +37,11 @@ from benchmarks.support.samples import Samples, format_median, format_rounded, f
 from benchmarks.support.timing import processor
 from tocsin.stream.apps.demo.workload import Workload
 
-RATE = 1_000
-WARM_UP_EVENTS, WARM_UP_SECONDS = 150_000, 300.0
-COLD_SHARE = 0.1
-"""The part of the warm-up that gives the cold latency."""
-
-UPDATES = PAUSES = 15
 MODES = ("driver", "tasks", "auto")
-EMPTY, STREAMS = "empty", "streams"
 FLIGHTS = "flights"
 
 PATTERN_SETTINGS = ("job.top=0", "topics.partitions=4", "job.metrics_interval_seconds=5")
 """Apart from the partitions, these restore the defaults of the job."""
-
-
-class Effort(NamedTuple):
-    """The size of a run: its subscriptions, the events of a backlog, the seconds of a steady load, and the rounds.
-
-    ``warm_up`` is the duration of the steady load before the rounds.
-    """
-
-    subscriptions: int
-    events: int
-    seconds: float
-    rounds: int
-    warm_up: float = WARM_UP_SECONDS
-
-
-class Row(msgspec.Struct, frozen=True):
-    """The figures of one job, with a value for each round.
-
-    Attributes
-    ----------
-    contender
-        `EMPTY`, `STREAMS`, a value of ``job.commit``, or a release.
-    cpu_microseconds
-        CPU time per event of the backlog, by kind of process.
-    p50, p99
-        The latency under the steady load, in milliseconds.
-    update_milliseconds
-        The latency of an event that directly follows a new subscription, in an otherwise idle job.
-    worker_megabytes
-        The private memory of the largest worker, after the backlog.
-    megabytes
-        The memory of all the job's processes at that time.
-    start_seconds
-        The time from the start of the process to the first notification, with the subscriptions' first load.
-    pause_milliseconds
-        The latency of the first event after a pause.
-    idle_percent
-        The share of a core that the job and the broker use without any records.
-    matches
-        The matches per event, if the output was checked.
-    cold_p50
-        The median latency at the beginning of the warm-up, in milliseconds.
-    """
-
-    contender: str
-    top: int
-    events_per_second: Samples
-    cpu_microseconds: dict[str, Samples]
-    p50: Samples
-    p99: Samples
-    update_milliseconds: Samples
-    worker_megabytes: float
-    megabytes: float = 0.0
-    start_seconds: float = 0.0
-    pause_milliseconds: Samples = []
-    idle_percent: Samples = []
-    matches: float = 0.0
-    cold_p50: float = 0.0
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -132,64 +68,57 @@ def measure_flights(contenders: Sequence[str], tops: Sequence[int], effort: Effo
     workload = flights(effort.subscriptions, console)
     jobs = [(contender, top) for top in tops for contender in contenders if contender not in (EMPTY, STREAMS)]
     for contender, top in [*([(EMPTY, 0)] if EMPTY in contenders else []), *jobs]:
-        yield measure_job(workload, contender, top, effort, console)
+        yield from measure_jobs(workload, [contender], top, effort, console)
 
 
 def measure_patterns(name: str, contenders: Sequence[str], effort: Effort, console: Console) -> Iterator[Row]:
     """Measure the contenders that match, on a workload of event patterns."""
     workload = patterns(name, effort.subscriptions)
     check = OutputCheck(workload)
-    for contender in contenders:
-        if contender != EMPTY:
-            yield measure_job(workload, contender, 0, effort, console, check)
+    for group in group_contenders(contenders):
+        yield from measure_jobs(workload, group, 0, effort, console, check)
 
 
-def measure_job(
-    workload: Workload, contender: str, top: int, effort: Effort, console: Console, check: OutputCheck | None = None
-) -> Row:
-    """Start one contender, measure it and stop it."""
+def group_contenders(contenders: Sequence[str]) -> list[list[str]]:
+    """Pair the peer with the first job. The others run alone, because each idle job takes a tenth of a core."""
+    groups = [[contender] for contender in contenders if contender not in (EMPTY, STREAMS)]
+    if STREAMS in contenders:
+        groups[:1] = [[STREAMS, *chain(*groups[:1])]]
+    return groups
+
+
+def measure_jobs(
+    workload: Workload,
+    contenders: Sequence[str],
+    top: int,
+    effort: Effort,
+    console: Console,
+    check: OutputCheck | None = None,
+) -> list[Row]:
+    """Start and warm up one contender after another, measure them in turns, and stop them."""
+    with ExitStack() as stack:
+        trials = []
+        for contender in contenders:
+            bench = stack.enter_context(_start_job(workload, contender, top, effort.subscriptions, console, check))
+            trials.append(Trial(contender, top, bench, effort))
+            trials[-1].warm_up()
+        take_turns(trials, effort.rounds, Trial.time_latency)
+        for trial in trials:
+            trial.time_pauses()
+        take_turns(trials, effort.rounds, Trial.drain)
+        return [trial.finish(check) for trial in trials]
+
+
+def _start_job(
+    workload: Workload, contender: str, top: int, subscriptions: int, console: Console, check: OutputCheck | None
+) -> AbstractContextManager[RunningJob]:
     console.print(f"{contender}, top {top}" if top else contender)
     programs: dict[str, Command] = {EMPTY: pipeline_command, STREAMS: partial(peer_command, workload.subscriptions)}
     program = programs.get(contender)
     release = None if program or contender in MODES else check_out(RELEASES.get(contender, contender))
     settings = [f"job.top={top}"] if check is None else [*PATTERN_SETTINGS]
     settings += [f"job.commit={contender}"] if contender in MODES else []
-    with running_job(workload, effort.subscriptions, console, *settings, release=release, command=program) as bench:
-        start = bench.time_start()
-        cold = bench.load.steady(RATE, COLD_SHARE * effort.warm_up)
-        bench.load.burst(min(WARM_UP_EVENTS, effort.events))
-        bench.job.await_lag(0)
-        bench.load.steady(RATE, (1 - COLD_SHARE) * effort.warm_up)
-        intervals = [bench.load.steady(RATE, effort.seconds) for _ in range(effort.rounds)]
-        bench.job.await_lag(0)
-        time.sleep(1)  # let the last notifications arrive
-        p50, p99 = np.array([np.percentile(bench.clock.latencies(*one), [50, 99]) for one in intervals]).T.tolist()
-        pauses = bench.time_pauses(PAUSES)
-        drains = [bench.drain(effort.events) for _ in range(effort.rounds)]
-        worker_bytes = max((worker.memory_full_info().uss for worker in bench.workers()), default=0)
-        megabytes = bench.megabytes()
-        if check is not None:
-            check.compare_records(bench)
-            check.compare_count(bench)
-        idle = [bench.measure_idle(effort.seconds / 2) for _ in range(effort.rounds)]
-        updates = [] if program else bench.time_updates(UPDATES)
-    cpu = {kind: [1e6 * one.cpu_seconds[kind] / effort.events for one in drains] for kind in drains[0].cpu_seconds}
-    return Row(
-        contender,
-        top,
-        events_per_second=[effort.events / one.seconds for one in drains],
-        cpu_microseconds=cpu,
-        p50=p50,
-        p99=p99,
-        update_milliseconds=updates,
-        worker_megabytes=worker_bytes / 1e6,
-        megabytes=megabytes,
-        start_seconds=start,
-        pause_milliseconds=pauses,
-        idle_percent=idle,
-        matches=0.0 if check is None else check.matches_per_event,
-        cold_p50=float(np.median(bench.clock.latencies(*cold))),
-    )
+    return running_job(workload, subscriptions, console, *settings, release=release, command=program)
 
 
 def compare_rows(rows: Sequence[Row], show: Callable[[Samples], str]) -> list[list[str]]:

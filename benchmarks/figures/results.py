@@ -15,7 +15,7 @@ import psutil
 from benchmarks.alerts.job import JobRound
 from benchmarks.alerts.probe import Cost
 from benchmarks.alerts.state import StateRow
-from benchmarks.backlog import run as backlog
+from benchmarks.backlog.trial import Row as JobRow
 from benchmarks.bulk_load.report import Outcome
 from benchmarks.churn.run import Row as ChurnRow
 from benchmarks.dataframes.run import Row as FrameRow
@@ -56,8 +56,8 @@ class Figures(msgspec.Struct):
     unfinished: set[str] = set()
     library: dict[str, list[LibraryRow]] = {}
     churn: list[ChurnRow] = []
-    jobs: dict[str, backlog.Row] = {}
-    beside_peer: dict[str, list[backlog.Row]] = {}
+    jobs: dict[str, JobRow] = {}
+    beside_peer: dict[str, list[JobRow]] = {}
     under_updates: list[LatencyRow] = []
     loads: list[Outcome] = []
     alert_rounds: list[JobRound] = []

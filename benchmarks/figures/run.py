@@ -22,6 +22,7 @@ from benchmarks.alerts import costs
 from benchmarks.alerts.job import measure_job
 from benchmarks.alerts.state import measure_state
 from benchmarks.backlog import run as backlog
+from benchmarks.backlog.trial import STREAMS, WARM_UP_SECONDS, Effort
 from benchmarks.bulk_load.run import Load, measure_load
 from benchmarks.churn import run as churn
 from benchmarks.churn.peers import PEERS
@@ -48,7 +49,8 @@ ROUNDS = 3
 MATCHING_ROUNDS = 9
 BUSY_PERCENT = 15
 
-PEER_CONTENDERS = (backlog.STREAMS, "driver", "auto")
+PEER_ROUNDS = 5
+PEER_CONTENDERS = (STREAMS, "driver", "auto")
 PEER_BACKLOGS = {"many": 150_000, "few": 300_000}
 """The events in a backlog of each workload. Both take about ten seconds."""
 
@@ -145,8 +147,8 @@ def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
     for name, (contender, top) in JOBS.items():
         if name not in figures.jobs:
             events = 400_000 if top <= 1 else 200_000  # both take 10 to 20 seconds
-            sizes = backlog.Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS, _warm_up(scale))
-            figures.jobs[name] = backlog.measure_job(workload(), contender, top, sizes, console)
+            sizes = Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS, _warm_up(scale))
+            [figures.jobs[name]] = backlog.measure_jobs(workload(), [contender], top, sizes, console)
             yield name
     yield from _measure_beside_peer(figures, console)
     if not figures.under_updates:
@@ -177,7 +179,7 @@ def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
 
 
 def _warm_up(scale: float) -> float:
-    return max(backlog.WARM_UP_SECONDS * scale, 10)
+    return max(WARM_UP_SECONDS * scale, 10)
 
 
 def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
@@ -185,7 +187,7 @@ def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
     for name, events in PEER_BACKLOGS.items():
         if name not in figures.beside_peer:
             seconds = max(8 * scale, 1)
-            sizes = backlog.Effort(round(100_000 * scale), round(events * scale), seconds, ROUNDS, _warm_up(scale))
+            sizes = Effort(round(100_000 * scale), round(events * scale), seconds, PEER_ROUNDS, _warm_up(scale))
             figures.beside_peer[name] = list(backlog.measure_patterns(name, PEER_CONTENDERS, sizes, console))
             yield f"the job beside its peer, with {name} matches"
 

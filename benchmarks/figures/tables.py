@@ -8,6 +8,7 @@ from statistics import median
 from benchmarks.alerts.costs import format_present_costs
 from benchmarks.alerts.run import format_rounds, format_states
 from benchmarks.backlog import run as backlog
+from benchmarks.backlog.trial import EMPTY, STREAMS
 from benchmarks.churn.peers import PEERS
 from benchmarks.figures.results import PARTS, Figures
 from benchmarks.support.samples import (
@@ -65,7 +66,7 @@ UPDATED = {"nested pattern": "nested patterns", "keywords": "keyword queries"}
 """The rules of each kind of `benchmarks.churn` that has a peer."""
 
 JOBS = {
-    "empty pipeline": (backlog.EMPTY, 0),
+    "empty pipeline": (EMPTY, 0),
     "top 1": ("driver", 1),
     "top 10": ("driver", 10),
     "top 10, tasks": ("tasks", 10),
@@ -225,7 +226,7 @@ def _headline_library(figures: Figures) -> str:
 
 def _headline_job(figures: Figures) -> str:
     """Compare the job in its default commit mode with Kafka Streams."""
-    names = {"driver": "Tocsin", backlog.STREAMS: "Kafka Streams"}
+    names = {"driver": "Tocsin", STREAMS: "Kafka Streams"}
     lines = [
         [
             format_rounded(row.matches),

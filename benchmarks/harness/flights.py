@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import re
-import signal
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
@@ -50,7 +49,7 @@ class RunningJob:
 
     def workers(self) -> list[psutil.Process]:
         """Return the Python workers and the daemon that forks them."""
-        return [one for one in self._members() if re.search(r" -m \S+\.daemon\b", processes.command_of(one))]
+        return [one for one in self.members() if re.search(r" -m \S+\.daemon\b", processes.command_of(one))]
 
     def drain(self, events: int, partitions: Sequence[int] = (ANY_PARTITION,)) -> Drain:
         """Publish a backlog and wait until the job has committed it.
@@ -58,13 +57,9 @@ class RunningJob:
         The job is suspended meanwhile and the latency probe is closed, so neither client takes CPU time from the drain.
         """
         self.clock.close()
-        members = self._members()
-        processes.send(signal.SIGSTOP, members)
-        try:
+        with processes.suspended(self.members()):
             self.load.burst(events, partitions)
             before = self._cpu_seconds()
-        finally:
-            processes.send(signal.SIGCONT, members)
         started = time.monotonic()
         self.job.await_lag(0)
         seconds, after = time.monotonic() - started, self._cpu_seconds()
@@ -108,14 +103,15 @@ class RunningJob:
 
     def megabytes(self) -> float:
         """Return the memory of the job's processes. Shared pages count once."""
-        return float(sum(one.memory_full_info().pss for one in self._members()) / 1e6)
+        return float(sum(one.memory_full_info().pss for one in self.members()) / 1e6)
 
-    def _members(self) -> list[psutil.Process]:
+    def members(self) -> list[psutil.Process]:
+        """Return the job's processes."""
         driver = psutil.Process(self.job.pid)
         return [driver, *processes.children_of(driver)]
 
     def _cpu_seconds(self) -> dict[str, float]:
-        members = self._members()
+        members = self.members()
         jvms = [one for one in members if re.search("SparkSubmit|StreamsPeer", processes.command_of(one))]
         kinds = {
             "workers": self.workers(),

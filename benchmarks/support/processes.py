@@ -7,7 +7,7 @@ import os
 import resource
 import signal
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import psutil
 
@@ -71,6 +71,16 @@ def send(number: signal.Signals, processes: Iterable[psutil.Process]) -> None:
     for process in processes:
         with contextlib.suppress(psutil.NoSuchProcess):
             process.send_signal(number)
+
+
+@contextlib.contextmanager
+def suspended(processes: Sequence[psutil.Process]) -> Iterator[None]:
+    """Keep the processes from running until the block exits."""
+    try:
+        send(signal.SIGSTOP, processes)
+        yield
+    finally:
+        send(signal.SIGCONT, processes)
 
 
 def kill(processes: Iterable[psutil.Process]) -> None:

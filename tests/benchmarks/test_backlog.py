@@ -1,0 +1,63 @@
+"""The job and its peer take turns, and neither runs during the other's turn."""
+
+import subprocess
+import sys
+from types import SimpleNamespace
+
+import psutil
+import pytest
+
+from benchmarks.backlog import trial
+from benchmarks.backlog.run import group_contenders
+from tests.support.waiting import wait_for
+
+
+@pytest.fixture
+def trials(monkeypatch):
+    """Two trials, each with a sleeping process in place of a job."""
+    monkeypatch.setattr(trial, "REST_SECONDS", 0)
+    sleepers = [psutil.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) for _ in range(2)]
+    yield [SimpleNamespace(bench=SimpleNamespace(members=[one].copy), process=one) for one in sleepers]
+    for sleeper in sleepers:
+        sleeper.kill()
+        sleeper.communicate()
+
+
+def find_running(trials):
+    return [one for one in trials if one.process.status() != psutil.STATUS_STOPPED]
+
+
+@pytest.mark.parametrize(
+    ("contenders", "groups"),
+    [
+        (["streams", "driver", "auto"], [["streams", "driver"], ["auto"]]),
+        (["empty", "0.7.0", "tasks", "streams"], [["streams", "0.7.0"], ["tasks"]]),
+        (["driver", "auto"], [["driver"], ["auto"]]),
+        (["streams"], [["streams"]]),
+        (["empty"], []),
+    ],
+)
+def test_the_peer_is_paired_with_the_first_job(contenders, groups):
+    assert group_contenders(contenders) == groups
+
+
+def test_only_one_contender_runs_in_each_turn(trials):
+    turns = []
+
+    def step(own):
+        wait_for(lambda: find_running(trials) == [own], 30)
+        turns.append(own)
+
+    trial.take_turns(trials, 2, step)
+    assert turns == [*trials, *trials]
+    assert find_running(trials) == trials
+
+
+def test_an_interrupted_turn_leaves_no_contender_suspended(trials):
+    def step(own):
+        wait_for(lambda: find_running(trials) == [own], 30)
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        trial.take_turns(trials, 2, step)
+    assert find_running(trials) == trials
