@@ -17,7 +17,9 @@ INSIDE = "TOCSIN_TEST_NAMESPACE"
 SERVICES = "services"
 """The host of this process, which has the bridge."""
 
-NAMES = (SERVICES, "master", "driver", *(f"worker{number}" for number in range(1, 12)))
+NAMES = (SERVICES, "master", "driver", *(f"worker{number}" for number in range(1, 31)))
+"""No worker's host is used twice, so a whole run needs a name for each worker of each incident."""
+
 ADDRESSES = {name: f"10.73.0.{number}" for number, name in enumerate(NAMES, 1)}
 
 
