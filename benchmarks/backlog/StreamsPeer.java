@@ -65,6 +65,7 @@ public class StreamsPeer extends ContextualProcessor<byte[], byte[], byte[], byt
         properties.put("num.stream.threads", Runtime.getRuntime().availableProcessors());
         properties.put("default.key.serde", Serdes.ByteArraySerde.class);
         properties.put("default.value.serde", Serdes.ByteArraySerde.class);
+        properties.put("session.timeout.ms", 600000); // outlasts its suspension during the job's turn
         // The job's producers are tuned too.
         properties.put("producer.compression.type", "lz4");
         properties.put("producer.batch.size", 262144);

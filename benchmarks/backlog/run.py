@@ -103,8 +103,7 @@ def measure_jobs(
             trials.append(Trial(contender, top, bench, effort))
             trials[-1].warm_up()
         take_turns(trials, effort.rounds, Trial.time_latency)
-        for trial in trials:
-            trial.time_pauses()
+        take_turns(trials, 1, Trial.time_pauses)
         take_turns(trials, effort.rounds, Trial.drain)
         return [trial.finish(check) for trial in trials]
 
@@ -181,10 +180,10 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument(
         "--contenders",
         nargs="+",
-        default=[EMPTY, STREAMS, [*RELEASES][-1], *MODES],
+        default=[EMPTY, STREAMS, *MODES, [*RELEASES][-1]],
         help=f"values of job.commit, releases or commits, {EMPTY} and {STREAMS} (default: all, with the last release)",
     )
-    parser.add_argument("--events", type=command.count, default=600_000, help="size of a backlog")
+    parser.add_argument("--events", type=command.count, default=300_000, help="size of a backlog")
     parser.add_argument("--seconds", type=command.amount, default=10.0, help="of each steady load")
     parser.add_argument("--warm-up", type=command.amount, default=WARM_UP_SECONDS, help="seconds of steady load")
     parser.add_argument("--rounds", type=command.count, default=3)

@@ -117,8 +117,9 @@ class Trial:
         self.bench.job.await_lag(0)
 
     def time_pauses(self) -> None:
-        """Time the first event after each of several pauses."""
+        """Time the first event after each of several pauses, and close the probe before any contender drains."""
         self._pauses = self.bench.time_pauses(PAUSES)
+        self.bench.clock.close()
 
     def drain(self) -> None:
         """Drain one backlog."""

@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from benchmarks.backlog import trial
-from benchmarks.backlog.run import group_contenders
+from benchmarks.backlog.run import _parse_options, group_contenders
 from tests.support.waiting import wait_for
 
 
@@ -39,6 +39,10 @@ def find_running(trials):
 )
 def test_the_peer_is_paired_with_the_first_job(contenders, groups):
     assert group_contenders(contenders) == groups
+
+
+def test_by_default_the_peer_is_paired_with_the_default_job():
+    assert group_contenders(_parse_options([]).contenders)[0] == ["streams", "driver"]
 
 
 def test_only_one_contender_runs_in_each_turn(trials):
