@@ -21,12 +21,11 @@ from benchmarks.churn.run import Row as ChurnRow
 from benchmarks.dataframes.run import Row as FrameRow
 from benchmarks.support.java_peers import peer_java
 from benchmarks.support.releases import ROOT
-from benchmarks.support.results import RESULTS
+from benchmarks.support.results import RESULTS, read_json
 from benchmarks.support.timing import processor
 from benchmarks.throughput.report import Row as LibraryRow
 from benchmarks.updates.latency import Row as LatencyRow
 from tocsin._distribution import VERSION
-from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.jvm.java import java_executable
 
 FILE = RESULTS / "figures.json"
@@ -75,10 +74,7 @@ class Figures(msgspec.Struct):
 
 def read_figures(file: Path = FILE) -> Figures:
     """Return the stored figures."""
-    try:
-        return msgspec.json.decode(file.read_bytes(), type=Figures)
-    except (OSError, msgspec.DecodeError) as error:
-        raise TocsinError(f"{file} cannot be read ({error}); restore it, or measure from the start") from None
+    return read_json(file, Figures, "restore it, or measure from the start")
 
 
 def describe_setting(scale: float) -> Setting:

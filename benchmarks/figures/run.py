@@ -9,7 +9,6 @@ Command: ``python -m benchmarks.figures [--only job] [--resume | --report] [--sc
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterator, Sequence
 from functools import cache, partial
@@ -37,7 +36,7 @@ from benchmarks.scaling import run as scaling
 from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support import command
 from benchmarks.support.releases import ROOT
-from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write, write_json
+from benchmarks.support.results import RESULTS, VARIABLE, is_redirected, require_folder, write, write_json
 from benchmarks.throughput import run as throughput
 from benchmarks.throughput.workloads import make_workload
 from benchmarks.updates import latency
@@ -64,14 +63,14 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--only", choices=PARTS, help="measure this part, and keep the figures of the other")
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for all sizes, for a trial")
     options = parser.parse_args(argv)
-    if options.scale != 1 and VARIABLE not in os.environ:
+    if options.scale != 1 and not is_redirected():
         parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
     require_folder()
     figures = read_figures() if options.report else _measure(options.scale, options.only, options.resume)
     sections = format_sections(figures) | format_scaling(read_scaling(_find_stored(scaling.FILE)))
     sections |= backlogs.format_simulation(_find_stored(backlogs.FILE))
     draw_chart(figures, RESULTS / "peers.png")
-    if VARIABLE in os.environ:
+    if is_redirected():
         print(*sections.values(), sep="\n")
         return
     for page in PAGES:
@@ -104,7 +103,7 @@ def _find_stored(file: Path) -> Path:
 def _measure(scale: float, only: str | None, resume: bool) -> Figures:
     parts = [only] if only else list(PARTS)
     figures = prepare_figures(describe_setting(scale), parts, resume)
-    if VARIABLE not in os.environ and (busy := psutil.cpu_percent(3)) > BUSY_PERCENT:
+    if not is_redirected() and (busy := psutil.cpu_percent(3)) > BUSY_PERCENT:
         raise TocsinError(
             f"the processors are {busy:.0f} % busy; stop other work, or set {VARIABLE}=FOLDER for a trial"
         )

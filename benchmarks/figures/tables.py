@@ -79,7 +79,8 @@ CALLS = {"many": "Large blocks", "small_many": "32 at a time", "single": "One ev
 
 def format_sections(figures: Figures) -> dict[str, str]:
     """Return the Markdown of each generated section, by its name in the pages."""
-    if figures.unfinished or not all(getattr(figures, field) for fields in PARTS.values() for field in fields):
+    has_results = all(getattr(figures, field) for fields in PARTS.values() for field in fields)
+    if figures.unfinished or not has_results or figures.settings.keys() != PARTS.keys():
         raise TocsinError("the stored figures are incomplete; continue the run with --resume")
     return {
         "setting": _settings(figures),

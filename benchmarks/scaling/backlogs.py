@@ -31,7 +31,7 @@ from benchmarks.scaling.job import EVENT_SECONDS, TOP, wrapped_command
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE
 from benchmarks.support.releases import RELEASES, check_out
-from benchmarks.support.results import RESULTS, require_folder, write_json
+from benchmarks.support.results import RESULTS, read_json, require_folder, write_json
 from benchmarks.support.samples import Samples, format_median, format_ratio, format_rounded, format_spread
 from benchmarks.support.tables import format_figures
 from tocsin.stream.base.common.offsets import distance
@@ -142,7 +142,7 @@ def measure_real(commit: str, sources: Mapping[str, Path], console: Console) -> 
 
 def format_simulation(file: Path) -> dict[str, str]:
     """Return the stored simulation's table by its name in the pages."""
-    results = msgspec.json.decode(file.read_bytes(), type=dict[str, Results])
+    results = read_json(file, dict[str, Results], "run python -m benchmarks.scaling.backlogs")
     lines = [
         [name, *(format_median(results[commit][name][PRESENT]) for commit in COMMITS), format_rounded(case.ideal_rate)]
         for name, case in SIMULATED.items()

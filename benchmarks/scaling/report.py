@@ -11,9 +11,9 @@ import numpy as np
 
 from benchmarks.scaling.job import EVENT_SECONDS, EVENTS_PER_PARTITION, TOP, Layout
 from benchmarks.scaling.meter import ALERTS, JVM, MERGES, PARTS, PYTHON, Seconds
+from benchmarks.support.results import read_json
 from benchmarks.support.samples import format_rounded
 from benchmarks.support.tables import format_figures, format_table
-from tocsin.schemas.errors import TocsinError
 from tocsin.stream.queries.batch_size import MIN_EVENTS, next_limit
 
 CORES = (16, 64, 256)
@@ -83,10 +83,7 @@ class Scaling(msgspec.Struct, frozen=True):
 
 def read_scaling(file: Path) -> Scaling:
     """Return stored costs."""
-    try:
-        return msgspec.json.decode(file.read_bytes(), type=Scaling)
-    except (OSError, msgspec.DecodeError) as error:
-        raise TocsinError(f"{file} cannot be read ({error}); run python -m benchmarks.scaling") from None
+    return read_json(file, Scaling, "run python -m benchmarks.scaling")
 
 
 def format_scaling(scaling: Scaling) -> dict[str, str]:

@@ -10,7 +10,6 @@ Command: ``python -m benchmarks.scaling [--release 0.6.0] [--scale 0.1]``
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -23,7 +22,7 @@ from benchmarks.scaling.backlogs import find_sources
 from benchmarks.scaling.job import EVENTS_PER_PARTITION, Layout, metered_job
 from benchmarks.scaling.report import Cost, Item, Scaling, format_ceilings, format_costs
 from benchmarks.support import command
-from benchmarks.support.results import RESULTS, VARIABLE, require_folder, write_json
+from benchmarks.support.results import RESULTS, VARIABLE, is_redirected, require_folder, write_json
 from benchmarks.support.timing import processor
 from tocsin.stream.apps.demo.workload import Workload
 
@@ -42,7 +41,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--release", help="also measure a release from 0.6.0 on, or the import folder of a checkout")
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for all sizes, for a trial")
     options = parser.parse_args(argv)
-    if options.scale != 1 and VARIABLE not in os.environ:
+    if options.scale != 1 and not is_redirected():
         parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
     require_folder()
     sources = find_sources(options.release)

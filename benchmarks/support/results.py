@@ -13,15 +13,20 @@ import msgspec
 from tocsin.schemas.errors import TocsinError
 
 RowType = TypeVar("RowType")
+Value = TypeVar("Value")
 
 VARIABLE = "BENCH_RESULTS"
 """The environment variable that redirects results to another folder, leaving the stored ones untouched."""
 
 
+def is_redirected() -> bool:
+    """Return whether ``BENCH_RESULTS`` names a folder."""
+    return bool(os.environ.get(VARIABLE))
+
+
 def results_folder(usual: Path) -> Path:
     """Return the folder named by ``BENCH_RESULTS``, or ``usual`` if it is unset."""
-    named = os.environ.get(VARIABLE)
-    return Path(named).absolute() if named else usual
+    return Path(os.environ[VARIABLE]).absolute() if is_redirected() else usual
 
 
 RESULTS = results_folder(Path(__file__).parent.parent / "results")
@@ -66,6 +71,14 @@ def write(file: Path, text: str | bytes) -> None:
 def write_json(file: Path, value: Any) -> None:
     """Write a value as indented JSON."""
     write(file, msgspec.json.format(msgspec.json.encode(value)) + b"\n")
+
+
+def read_json(file: Path, kind: type[Value], remedy: str) -> Value:
+    """Return a file's value, or raise a `TocsinError` that ends with the remedy."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=kind)
+    except (OSError, msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise TocsinError(f"{file} cannot be read ({error}); {remedy}") from None
 
 
 def read_rows(file: Path, row: type[RowType]) -> list[RowType]:

@@ -50,7 +50,7 @@ def test_a_run_is_published_only_after_its_last_step(part, tmp_path, monkeypatch
     assert format_sections(read_figures(run.FILE)) == format_sections(stored)
 
 
-@pytest.mark.parametrize("field", [*PARTS[LIBRARY], *PARTS[JOB]])
+@pytest.mark.parametrize("field", ["settings", *PARTS[LIBRARY], *PARTS[JOB]])
 def test_figures_without_a_result_are_not_published(field):
     figures = read_figures(STORED)
     getattr(figures, field).clear()
@@ -83,8 +83,20 @@ def test_measuring_one_part_keeps_the_figures_and_the_setting_of_the_other(measu
         run.prepare_figures(setting, list(PARTS), resume=True)
 
 
-def test_a_trial_cannot_replace_the_published_figures(monkeypatch, capsys):
+@pytest.mark.parametrize("read", [read_figures, read_scaling, format_simulation])
+@pytest.mark.parametrize("content", [b"", b"[]", b'{"unfinished": ["\xff"], "machine": "\xff"}'])
+def test_a_damaged_file_of_results_is_named(read, content, tmp_path):
+    file = tmp_path / "damaged.json"
+    file.write_bytes(content)
+    with pytest.raises(TocsinError, match=r"damaged\.json cannot be read"):
+        read(file)
+
+
+@pytest.mark.parametrize("is_empty", [False, True])
+def test_a_trial_cannot_replace_the_published_figures(is_empty, monkeypatch, capsys):
     monkeypatch.delenv(VARIABLE, raising=False)
+    if is_empty:
+        monkeypatch.setenv(VARIABLE, "")
     with pytest.raises(SystemExit):
         run.main(["--scale", "0.1"])
     assert f"set {VARIABLE}=FOLDER" in capsys.readouterr().err
