@@ -30,8 +30,10 @@ FOLDER = Path("build/release-check")
 FAULT_PROGRESS = "faults.json"
 SKIPPED = "skipped.txt"
 JOURNAL = "-p tests.release.journal --journal={folder}"
-FAULTS = f"--commit=alternating --pause=0.1 --resume={{folder}}/{FAULT_PROGRESS} --table={{folder}}/faults.md"
-"""The default commit mode would skip the faults of tasks."""
+FAULTS = (
+    f"--faults=50 --commit=alternating --pause=0.1 --resume={{folder}}/{FAULT_PROGRESS} --table={{folder}}/faults.md"
+)
+"""The caller's ``N`` must not shorten the run, and the default commit mode would skip the faults of tasks."""
 
 UNHASHED = re.compile(
     r"""
