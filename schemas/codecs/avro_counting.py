@@ -28,7 +28,8 @@ class _CountingDecoder(BinaryDecoder):
         self._items = 0
         self._stream, self._surcharge = stream, surcharge
 
-    def iter_array(self) -> Iterator[None]:
+    def iter_array(self, *_options: Any) -> Iterator[None]:
+        """Ignore the argument for a newer fastavro's own limit, so that every version rejects the same records."""
         for _ in super().iter_array():  # type: ignore[no-untyped-call]
             self._items += 1
             if self._items > self._limit:

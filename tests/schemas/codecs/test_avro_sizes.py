@@ -1,6 +1,7 @@
 """The work on an Avro event is bounded by its size."""
 
 import json
+from io import BytesIO
 
 import pytest
 
@@ -66,6 +67,14 @@ def test_a_large_empty_record_counts_as_many_items(monkeypatch):
     decode = AvroEventDecoder(holder_of(doubled(6), ("numbers", {"type": "array", "items": "int"}))).decode
     assert decode(b"\2\6\0" + body({"type": "array", "items": "int"}, [1] * 500)).attributes
     assert rejection_of(decode, b"\2" + body("long", 100) + b"\0\0")[0] == "event.avro"
+
+
+def test_the_limit_holds_when_fastavro_passes_the_argument_for_its_own():
+    """fastavro 1.16 passes it, and the locked version does not."""
+    decoder = avro_counting._CountingDecoder(BytesIO(body("long", 2**40)), 0)
+    decoder.read_array_start()
+    with pytest.raises(ValueError, match="its arrays claim more than 100,048 items"):
+        list(decoder.iter_array(True))
 
 
 def test_the_body_of_attributes_reads_each_object_once(monkeypatch):
