@@ -15,7 +15,7 @@ from benchmarks.end_to_end.run import BACKLOG
 from benchmarks.growth.report import Row
 from benchmarks.papers.compare import ResourceLimits, is_final
 from benchmarks.support.command import amount, amount_or_none, count, count_or_none, run
-from benchmarks.support.results import RESULTS, VARIABLE, read_rows, require_file, require_folder, write
+from benchmarks.support.results import RESULTS, VARIABLE, is_redirected, read_rows, require_file, require_folder, write
 from tocsin.schemas.errors import TocsinError
 
 ROOT = Path(__file__).parent.parent.parent
@@ -77,7 +77,7 @@ def test_help_prints_usage_and_writes_nothing(name: str, tmp_path: Path) -> None
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.skipif(VARIABLE in os.environ, reason="the results folder is overridden")
+@pytest.mark.skipif(is_redirected(), reason="the results folder is overridden")
 def test_results_are_written_beside_the_stored_ones_by_default() -> None:
     assert RESULTS.samefile(ROOT / "benchmarks" / "results")
 

@@ -62,6 +62,7 @@ def test_empty_records_cannot_double_without_limit(others):
         AvroEventDecoder(record_of(("n", "int"), ("empty", doubled(40)), *others))
 
 
+@pytest.mark.core
 def test_a_large_empty_record_counts_as_many_items(monkeypatch):
     monkeypatch.setattr(avro_counting, "_FREE_ITEMS", 100)
     decode = AvroEventDecoder(holder_of(doubled(6), ("numbers", {"type": "array", "items": "int"}))).decode
@@ -69,6 +70,7 @@ def test_a_large_empty_record_counts_as_many_items(monkeypatch):
     assert rejection_of(decode, b"\2" + body("long", 100) + b"\0\0")[0] == "event.avro"
 
 
+@pytest.mark.core
 def test_the_limit_holds_when_fastavro_passes_the_argument_for_its_own():
     """fastavro 1.16 passes it, and the locked version does not."""
     decoder = avro_counting._CountingDecoder(BytesIO(body("long", 2**40)), 0)
