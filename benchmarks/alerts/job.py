@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import signal
 import statistics
 import tempfile
 import time
@@ -81,11 +80,8 @@ def _drain(job: BenchJob, ends: clients.BrokerMetadata, load: LoadGenerator, eve
     """Publish a backlog while the job is suspended, and return the seconds until its notifications are committed."""
     topic, driver = job.settings.topics.notifications, psutil.Process(job.pid)
     goal, members = sum(ends.of(topic).values()) + notifications, [driver, *processes.children_of(driver)]
-    processes.send(signal.SIGSTOP, members)
-    try:
+    with processes.suspended(members):
         load.burst(events)
-    finally:
-        processes.send(signal.SIGCONT, members)
     started = time.monotonic()
     job.await_lag(0)
     while sum(ends.of(topic).values()) < goal:

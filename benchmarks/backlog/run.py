@@ -19,7 +19,6 @@ import argparse
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from functools import partial
-from itertools import chain
 from statistics import median
 
 from rich.console import Console
@@ -81,10 +80,11 @@ def measure_patterns(name: str, contenders: Sequence[str], effort: Effort, conso
 
 def group_contenders(contenders: Sequence[str]) -> list[list[str]]:
     """Pair the peer with the first job. The others run alone, because each idle job takes a tenth of a core."""
-    groups = [[contender] for contender in contenders if contender not in (EMPTY, STREAMS)]
-    if STREAMS in contenders:
-        groups[:1] = [[STREAMS, *chain(*groups[:1])]]
-    return groups
+    jobs = [contender for contender in contenders if contender not in (EMPTY, STREAMS)]
+    if STREAMS not in contenders:
+        return [[job] for job in jobs]
+    pair = [STREAMS, *jobs[:1]]
+    return [pair, *([job] for job in jobs[1:])]
 
 
 def measure_jobs(

@@ -20,8 +20,8 @@ from tocsin.stream.base.jvm import jars
 MAIN_CLASS = "StreamsPeer"
 
 HUGE_PAGES = ("-XX:+UseTransparentHugePages",) if sys.platform == "linux" else ()
-JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xmx1g", *HUGE_PAGES)
-"""The heap is that of the job's JVM."""
+JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xms1g", "-Xmx1g", *HUGE_PAGES)
+"""The fastest of the settings that were tried. The largest heap is that of the job's JVM."""
 
 KAFKA_STREAMS = jars.Jar(
     "org.apache.kafka", "kafka-streams", "4.1.1", "e554318dbc2b07461f714be32bb324744ba993eb7a49f938792beff577d7044b"

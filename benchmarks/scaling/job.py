@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import signal
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -121,13 +120,9 @@ class MeteredJob:
     ) -> Seconds:
         """Return the time of some work without that of an idle job. ``polling`` is the JVM's share that goes on."""
         driver = psutil.Process(self._job.pid)
-        members = [driver, *processes.children_of(driver)]
-        processes.send(signal.SIGSTOP, members)
-        try:
+        with processes.suspended([driver, *processes.children_of(driver)]):
             publish()
             before, began = self._meter.read(), time.monotonic()
-        finally:
-            processes.send(signal.SIGCONT, members)
         self._job.await_lag(0)
         busy = time.monotonic() - began
         time.sleep(SETTLE_SECONDS)
