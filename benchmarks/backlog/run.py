@@ -79,7 +79,7 @@ def measure_patterns(name: str, contenders: Sequence[str], effort: Effort, conso
 
 
 def group_contenders(contenders: Sequence[str]) -> list[list[str]]:
-    """Pair the peer with the first job. The others run alone, because each idle job takes a tenth of a core."""
+    """Pair the peer with the first job. The others run alone, because an idle job takes up to a fifth of a core."""
     jobs = [contender for contender in contenders if contender not in (EMPTY, STREAMS)]
     if STREAMS not in contenders:
         return [[job] for job in jobs]

@@ -29,7 +29,7 @@ from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, SUBSCRIPTIONS_PAU
 
 TOP = 10
 EVENT_SECONDS = 66e-6
-"""The measured CPU time in which the JVM and a worker read and match a flight with that limit."""
+"""The CPU time in which the JVM and a worker read and match a flight with that limit, measured on a fast machine."""
 
 EVENTS_PER_PARTITION = 4_000
 """In a large micro-batch. A core matches about so many in the time of one."""
