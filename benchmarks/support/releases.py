@@ -24,6 +24,7 @@ RELEASED_COMMITS = {
     "fbbf0718": "0.5.0",
     "61d05308": "0.6.0",
     "5a8af5b9": "0.7.0",
+    "32a97d15": "0.8.0",
 }
 """Every released commit and its version, oldest first. The tests of compatibility and of upgrades cover them all."""
 
