@@ -18,7 +18,7 @@ _PRIMITIVES: Final = ("null", "boolean", "int", "long", "float", "double", "byte
 _NAMED: Final = ("record", "error", "enum", "fixed")
 _CONTAINERS: Final = {"array": "items", "map": "values"}
 _KEPT: Final = ("type", "size", "logicalType", "precision", "scale", "connect.name", "connect.parameters")
-_STRING_OR_COMMENT: Final = re.compile(r'("(?:[^"\\]|\\.)*+"?)|//[^\r\n]*|/\*.*?(?:\*/|\Z)', re.DOTALL)
+_STRING_OR_COMMENT: Final = re.compile(r'("(?>[^"\\]|\\.)*+"?)|//[^\r\n]*|/\*.*?(?:\*/|\Z)', re.DOTALL)
 
 
 def load_schema(text: str) -> Any:

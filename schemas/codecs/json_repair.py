@@ -6,11 +6,11 @@ import math
 import re
 import sys
 
-_ORDINARY = rb'[^"NI0-9-]++|"[^"\\]*+(?:\\[^uU][^"\\]*+)*+"|-?[0-9]{1,300}+(?:\.[0-9]++)?+(?![0-9eE])'
+_ORDINARY = rb'[^"NI0-9-]++|"[^"\\]*+(?>\\[^uU][^"\\]*+)*+"|-?[0-9]{1,300}+(?>\.[0-9]++)?+(?![0-9eE])'
 TOKENS = re.compile(
-    rb"(?:%s)++" % _ORDINARY
-    + rb'|(?P<string>"(?:[^"\\]++|\\.)*+"?)|(?P<word>NaN|-?Infinity)'
-    + rb"|(?P<number>-?[0-9]++(?:\.[0-9]++)?+(?:[eE][-+]?+[0-9]++)?+)",
+    rb"(?>%s)++" % _ORDINARY
+    + rb'|(?P<string>"(?>[^"\\]++|\\.)*+"?)|(?P<word>NaN|-?Infinity)'
+    + rb"|(?P<number>-?[0-9]++(?>\.[0-9]++)?+(?>[eE][-+]?+[0-9]++)?+)",
     re.DOTALL,
 )
 """A token that may need repair, or a whole run of ordinary text, which is much faster than a match per token."""

@@ -23,7 +23,7 @@ EXAMPLE_RECORD: Final[dict[Kind, str]] = {"event": "", "subscription": """, such
 _BYTE = re.compile(r" ?\(byte (\d+)\)$")
 
 _HIGH_SURROGATE = rb"\\u[dD][89abAB][0-9a-fA-F]{2}(?!\\u|\\?\Z)"
-_UNPAIRED_SURROGATE = re.compile(rb"(?:[^\\]++|(?!%s)\\.)*+(%s)" % (_HIGH_SURROGATE, _HIGH_SURROGATE), re.DOTALL)
+_UNPAIRED_SURROGATE = re.compile(rb"(?>[^\\]++|(?!%s)\\.)*+(%s)" % (_HIGH_SURROGATE, _HIGH_SURROGATE), re.DOTALL)
 """Text up to an escaped high surrogate without a low surrogate after it. msgspec reports this as truncated input."""
 
 _TRAILING = "trailing characters"

@@ -28,7 +28,7 @@ from tocsin.schemas.validation.common import check_number
 # Quotes and comments are those of the grammar. One that is not closed runs to the end, so that nothing is bound in it.
 _TOKEN: Final = re.compile(
     r"""(?P<space>\s++|--[^\n]*+|/\*.*?(?:\*/|\Z))
-    |(?P<string>'[^']*+(?:''[^']*+)*+')
+    |(?P<string>'[^']*+(?>''[^']*+)*+')
     |(?P<parameter>:[^\W\d]\w*+)
     |(?P<other>'.*|"[^"]*+"?|`[^`]*+`?|[\w.]++|.)
     """,

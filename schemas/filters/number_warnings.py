@@ -14,7 +14,7 @@ _SUSPECT: Final = re.compile(r"[0-9](?:,[0-9]{3}|(?<=0)(?<![\w.]0)[0-9])")
 
 _NOT_CODE: Final = re.compile(r"""'[^']*+'|"[^"]*+"|`[^`]*+`|--[^\n]*+|/\*.*?\*/""", re.DOTALL)
 _LIST: Final = re.compile(r"(?<![\w.])(?:in|all(?:\s++of)?|within|equals)\s*+\(([^()]*+)\)", re.IGNORECASE)
-_GROUPED: Final = re.compile(r"(?<![\w.,^])-?[1-9][0-9]{0,2}(?:,[0-9]{3})++(?![\w,]?[0-9])")
+_GROUPED: Final = re.compile(r"(?<![\w.,^])-?[1-9][0-9]{0,2}(?>,[0-9]{3})++(?![\w,]?[0-9])")
 _PADDED: Final = re.compile(r"(?<![\w.^])(?<![0-9.][eE][+-])0[0-9]++(?![\w.])")
 _SPACED: Final = re.compile(r",\s")
 

@@ -31,13 +31,13 @@ from tocsin.schemas.validation.check import check_expression
 
 __all__ = ["format_filter", "parse_filter"]
 
-_BLANK = r"(?:\s++|--[^\n]*+|/\*(?:[^*]|\*(?!/))*+(?:\*/)?)"
-_NUMBER = r"[+-]?[0-9.](?:[eE][+-]|[\w.])*+"
+_BLANK = r"(?>\s++|--[^\n]*+|/\*(?>[^*]|\*(?!/))*+(?:\*/)?)"
+_NUMBER = r"[+-]?[0-9.](?>[eE][+-]|[\w.])*+"
 _TOKEN = re.compile(
     rf"""{_BLANK}                                      # whitespace and comments, not counted
-    |,{_BLANK}*+(?:'[^']*+(?:''[^']*+)*+'|{_NUMBER}|(?i:true|false)\b)
+    |,{_BLANK}*+(?:'[^']*+(?>''[^']*+)*+'|{_NUMBER}|(?i:true|false)\b)
         (?:\s*+\^\s*+{_NUMBER})?                       # a later value of a list, with its weight, not counted
-    |('[^']*+(?:''[^']*+)*+'?|[\w.]++|.)               # a token, including an unclosed string
+    |('[^']*+(?>''[^']*+)*+'?|[\w.]++|.)               # a token, including an unclosed string
     """,
     re.VERBOSE | re.DOTALL,
 )

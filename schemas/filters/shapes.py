@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import re
 
-_STRING = r"'[^']*+(?:''[^']*+)*+'"
-_NAME = r'"[^"]*+(?:""[^"]*+)*+"|`[^`]*+(?:``[^`]*+)*+`'
+_STRING = r"'[^']*+(?>''[^']*+)*+'"
+_NAME = r'"[^"]*+(?>""[^"]*+)*+"|`[^`]*+(?>``[^`]*+)*+`'
 NUMBER = r"(?:[0-9]++(?:\.[0-9]*+)?|\.[0-9]++)(?:[eE][+-]?[0-9]++)?"
 _SCALAR = rf"{_STRING}|{_NAME}|(?<![\w.]){NUMBER}(?![\w.])"
 _LIST = "|".join(rf"\(\s*+{item}(?>\s*+,\s*+{item}){{15,}}+\s*+\)" for item in (_STRING, f"[+-]?{NUMBER}"))
@@ -36,7 +36,7 @@ ANY_NAME = "a"
 
 _match_subject = re.compile(
     r"(?ai)(?P<call>(?:lower|upper)\()?"
-    r"(?P<name>(?!(?:all|and|any|between|exists|false|in|is|not|null|or|strong|true)\b)[a-z_]\w*+(?:\.\w++)*+)"
+    r"(?P<name>(?!(?:all|and|any|between|exists|false|in|is|not|null|or|strong|true)\b)[a-z_]\w*+(?>\.\w++)*+)"
     r"(?(call)\))"
     r"(?= *+[=<>!]| ++(?:between|contains|ends|exists|glob|has|i?like|in|is|matches|not|starts|within)\b)"
 ).match
@@ -44,7 +44,7 @@ _match_subject = re.compile(
 
 _UNUSUAL = re.compile(r";|--|/\*")
 
-_COMMENT = r"--[^\n]*+|/\*[^*]*+\*++(?:[^/*][^*]*+\*++)*+/"
+_COMMENT = r"--[^\n]*+|/\*[^*]*+\*++(?>[^/*][^*]*+\*++)*+/"
 _QUOTED_OR_COMMENT = re.compile(
     rf"({_STRING}|{_NAME}|['\"`].*)|(?>{_COMMENT})(?!\s*+(?i:km|mi?)\b)|(--.*|/\*.*)", re.DOTALL
 )

@@ -34,7 +34,7 @@ BOUNDS: Final = {"gt": "gt", "gte": "ge", "lt": "lt", "lte": "le"}
 
 Options = dict[str, Any]
 
-_LITERAL: Final = re.compile(r"(?:\\.|[^\\*?])++", re.DOTALL)
+_LITERAL: Final = re.compile(r"(?>\\.|[^\\*?])++", re.DOTALL)
 _ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
 
 _OPTIONS_BESIDE_FIELD: Final = ("terms", "geo_distance", "geo_bounding_box")

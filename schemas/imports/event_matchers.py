@@ -129,7 +129,7 @@ def _equals_ignore_case(attribute: str, operand: Any, path: str) -> Expression:
 def _wildcard(attribute: str, operand: Any, path: str) -> Expression:
     """Convert a wildcard pattern, in which ``*`` matches any text and a backslash escapes only ``*`` or itself."""
     pattern = expect_string(operand, path)
-    if not re.fullmatch(r"(?:[^\\]|\\[*\\])*+", pattern):
+    if not re.fullmatch(r"(?>[^\\]|\\[*\\])*+", pattern):
         raise unsupported_error(
             "a backslash can only escape * or another backslash; double it for a literal backslash", path
         )

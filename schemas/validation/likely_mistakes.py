@@ -41,7 +41,7 @@ _CASE_FUNCTIONS: Final[dict[str, Callable[[str], str]]] = {"lower": str.lower, "
 _KEEP_CASE: Final = ("substring", "unaccent")
 _NOT_LITERAL: Final = re.compile(
     r"\\[pPx]\{[^}]{0,40}\}|\\x..|\\[pP].|\\.|\(\?P?<\w+>|\(\?[a-zA-Z-]+"
-    r"|\[(?![A-Z-]+\]|[a-z-]+\])(?:\[:\w+:\]|\\.|[^]\\[])*+\]"  # a class, unless it has only letters of one case
+    r"|\[(?![A-Z-]+\]|[a-z-]+\])(?>\[:\w+:\]|\\.|[^]\\[])*+\]"  # a class, unless it has only letters of one case
 )
 
 

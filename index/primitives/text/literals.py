@@ -19,13 +19,13 @@ MAX_DEPTH = 100
 
 _TOKEN = re.compile(
     r"""
-    (?: ( (?: [^\\.^$|?*+()\[{]++ | \\[^0-9A-Za-z] )++ )            # literal text
+    (?: ( (?> [^\\.^$|?*+()\[{]++ | \\[^0-9A-Za-z] )++ )            # literal text
       | ( \( (?: \?P?<[^>]*> | \?[a-zA-Z-]*[:)] )? | [|)] | \\Q )   # structure and flags
-      | \[ \^?+ \]?+ (?: \[:\^?[a-z]+:\] | \\. | [^\]] )*+ \]       # a character class
+      | \[ \^?+ \]?+ (?> \[:\^?[a-z]+:\] | \\. | [^\]] )*+ \]       # a character class
       | \\ (?: [pPx]\{[^}]*\} | [pP]. | x.. | [0-7]{1,3} | . )      # an escape sequence
       | .
     )
-    ( (?: [*+?] | \{[0-9]+(?:,[0-9]*)?\} )*+ )                      # repetition
+    ( (?> [*+?] | \{[0-9]+(?:,[0-9]*)?\} )*+ )                      # repetition
     """,
     re.VERBOSE | re.DOTALL,
 )

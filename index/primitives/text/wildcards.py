@@ -14,7 +14,7 @@ NO_MATCH, MATCH, UNDECIDED = range(3)
 _STEPS_PER_BYTE = 4
 """Backtracking can take quadratic time. After this many steps per byte of input, the pair is left to RE2."""
 
-_WILDCARD_PATTERN = re.compile(r"(?:\(\?s\))?(?:[^\\.^$|?*+()\[{]++|\\[^0-9A-Za-z]|\.\*?)*+")
+_WILDCARD_PATTERN = re.compile(r"(?:\(\?s\))?(?>[^\\.^$|?*+()\[{]++|\\[^0-9A-Za-z]|\.\*?)*+")
 _FLAG_BYTES = len("(?s)")
 _OPEN, _DOT, _STAR, _BACKSLASH, _LINE_FEED = b"(.*\\\n"
 

@@ -19,7 +19,7 @@ from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_values
 from tocsin.schemas.semantics.reference.oracle_keywords import keywords_hold
 
-_CLASS_OR_ESCAPE: Final = re.compile(r"\[(?:\\.|[^\]\\])*+\]?|\\.", re.DOTALL)
+_CLASS_OR_ESCAPE: Final = re.compile(r"\[(?>\\.|[^\]\\])*+\]?|\\.", re.DOTALL)
 _ESCAPE: Final = re.compile(r"\\.", re.DOTALL)
 _WORD_CHARACTERS: Final = r"\pL\pM\pN_"
 _FOR_ALL_SCRIPTS: Final = {r"\b": rf"(?:^|$|[^{_WORD_CHARACTERS}])", r"\w": f"[{_WORD_CHARACTERS}]"}

@@ -20,7 +20,7 @@ _NOT_BEFORE_OPERATOR: Final = ("end", "(", ":", "AND", "OR", "+", "-")
 _NOT_AFTER_OPERATOR: Final = ("end", ")", ":", "AND", "OR", "tilde", "boost")
 
 _VALUE: Final = r'"[^"]*+"|[^\s()<>=]++'
-_FIELD: Final = r'"[^"]++"|[\w@](?:[\w@.*-]|\\.)*+'
+_FIELD: Final = r'"[^"]++"|[\w@](?>[\w@.*-]|\\.)*+'
 _COMPARISON: Final = re.compile(
     rf"(?P<field>{_FIELD})(?:\s*+(?=[<>]|!=)|\s++(?===?\s)|\s*+:\s*+(?=[<>]=?\s))"
     rf"(?P<sign>[<>=!]=?+)\s*+(?P<value>{_VALUE})"

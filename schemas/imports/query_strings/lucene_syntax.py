@@ -19,21 +19,21 @@ from tocsin.schemas.imports.query_strings.kibana import Token, find_kql
 from tocsin.schemas.imports.query_strings.search import Search
 
 _SPACE: Final = " \t\n\r\u3000"
-_CHARACTER: Final = rf'(?:[^{_SPACE}!():^\[\]"{{}}~*?\\/]|\\.)'
+_CHARACTER: Final = rf'(?>[^{_SPACE}!():^\[\]"{{}}~*?\\/]|\\.)'
 _TOKEN: Final = re.compile(
     rf"""(?P<space>[{_SPACE}]+)
     |(?P<bare>[-+!])[{_SPACE}]
     |(?P<sign>[-+!():])
     |\^(?P<boost>[0-9]+(?:\.[0-9]+)?)
     |(?P<tilde>~(?:[0-9]++\.[0-9]++)?{_CHARACTER}*+)
-    |"(?P<phrase>(?:[^"\\]|\\.)*+)"
-    |/(?P<regexp>(?:[^/]|(?<=\\)/)*)/
+    |"(?P<phrase>(?>[^"\\]|\\.)*+)"
+    |/(?P<regexp>.*?(?<!\\)|.*)/
     |(?P<range>[\[{{])
-    |(?P<term>(?:{_CHARACTER}|[*?])++)
+    |(?P<term>(?>{_CHARACTER}|[*?])++)
     """,
     re.VERBOSE | re.DOTALL,
 )
-_QUOTED: Final = r'"(?:[^"]|(?<=\\)")+?"'
+_QUOTED: Final = r'"[^"]++(?:(?<=\\)"[^"]*+)*?"'
 _BOUND: Final = rf"(?:{_QUOTED}(?=[ \]}}])|[^ \]}}]++)"
 _RANGE: Final = re.compile(rf"([\[{{]) *+(?>({_BOUND})) ++TO ++(?>({_BOUND})) *+([\]}}])")
 _PLAIN: Final = re.compile(f"{_CHARACTER}++", re.DOTALL)

@@ -62,8 +62,8 @@ class _Parser:
         ends = re.escape(self._delimiters) or r"\ud800"
         tilde = "~" * ("FUZZY" in flags)
         self._escape = re.compile(escape, re.DOTALL)
-        self._term = re.compile(f"~?(?:{escape}|[^{ends}{backslash}{tilde}])*+", re.DOTALL)
-        self._phrase = re.compile(f'"((?:{escape}|[^"{backslash}])*+)"', re.DOTALL)
+        self._term = re.compile(f"~?(?>{escape}|[^{ends}{backslash}{tilde}])*+", re.DOTALL)
+        self._phrase = re.compile(f'"((?>{escape}|[^"{backslash}])*+)"', re.DOTALL)
         self._distance = re.compile(f"~([^{ends}]*)")
         self._closing: dict[int, int] = {}
         opened = []

@@ -15,7 +15,7 @@ from tocsin.schemas.semantics.lint.leaves import SignedLeaf, guarded_names, hold
 _SUSPECT_PATTERN: Final = re.compile(r"not\s+i?like|like\s*'[^']*[*\\]|glob\s*'[^']*%")
 
 _TOKEN: Final = re.compile(
-    r"""--[^\n]*+|/\*.*?\*/|('[^']*+(?:''[^']*+)*+'|"[^"]*+(?:""[^"]*+)*+"|`[^`]*+(?:``[^`]*+)*+`|<>|&&|\|\||[\w.]++)""",
+    r"""--[^\n]*+|/\*.*?\*/|('[^']*+(?>''[^']*+)*+'|"[^"]*+(?>""[^"]*+)*+"|`[^`]*+(?>``[^`]*+)*+`|<>|&&|\|\||[\w.]++)""",
     re.DOTALL,
 )
 _CONNECTIVES: Final = ("and", "or", "&&", "||")

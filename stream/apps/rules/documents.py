@@ -30,7 +30,7 @@ _WORDS: Final = {
     **dict.fromkeys(("false", "False", "FALSE"), False),
 }
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
-_JSON_TOKEN: Final = re.compile(r'"(?:[^"\\]++|\\.)*+"|[][{}\n]|[^][{}",:\s]++')
+_JSON_TOKEN: Final = re.compile(r'"(?>[^"\\]++|\\.)*+"|[][{}\n]|[^][{}",:\s]++')
 _MERGE: Final = "<<"
 _STRING_TAG: Final = "tag:yaml.org,2002:str"
 _QUOTE_IT: Final = 'put a filter that starts with a quote or a sign, or contains ": " or " #", on a line below "|"'

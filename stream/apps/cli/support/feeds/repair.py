@@ -24,18 +24,18 @@ _ROOTS: Final = ("rss", "feed", "rdf")
 _STRUCTURE: Final = (*_ROOTS, "channel", "item", "entry")
 
 _NAME: Final = r"[^\W\d][\w.:-]*+"
-_VALUE: Final = r""" "(?:[^"<]++|<(?!/))*+" | '(?:[^'<]++|<(?!/))*+' | (?:[^\s<>"'/]|/(?!>))++ """
+_VALUE: Final = r""" "(?>[^"<]++|<(?!/))*+" | '(?>[^'<]++|<(?!/))*+' | (?>[^\s<>"'/]|/(?!>))++ """
 """A value holds no end tag, or a missing quote would hide the fields and items up to the next quote."""
 
 _ATTRIBUTE: Final = re.compile(rf"({_NAME}) (?:\s*+=\s*+({_VALUE}))?", re.VERBOSE)
 _MARKUP: Final = re.compile(
     rf"""
     (?P<cdata> <!\[CDATA\[ .*? (?:\]\]>|\Z) )
-    | <!-- .*? (?:-->|\Z) | <\? (?:[^<?]++|\?(?!>))*+ \?> | <\? [^<>]*+ >
+    | <!-- .*? (?:-->|\Z) | <\? (?>[^<?]++|\?(?!>))*+ \?> | <\? [^<>]*+ >
     | <!(?i:DOCTYPE) [^<>\[]*+ >?
     | <!ENTITY \s++ (?P<entity>{_NAME}) \s++ (?P<value>"[^"<]*+"|'[^'<]*+') \s*+ >
     | </ (?P<end>{_NAME}) \s*+ >
-    | < (?P<start>{_NAME}) (?P<attributes> (?:\s*+ {_NAME} (?:\s*+=\s*+(?:{_VALUE}))?)*+ ) \s*+ (?P<empty>/?) >
+    | < (?P<start>{_NAME}) (?P<attributes> (?>\s*+ {_NAME} (?:\s*+=\s*+(?:{_VALUE}))?)*+ ) \s*+ (?P<empty>/?) >
     """,
     re.VERBOSE | re.DOTALL,
 )

@@ -22,7 +22,7 @@ _SIGN_OF_HTML: Final = re.compile(r"</\w++>|&#?\w++;|<br\s*+/?>")
 _LETTER_AND_SIGN: Final = re.compile("[Ç-ÿ][\xa0«®»]+")
 """Ordinary text whose bytes in Latin-1 may also be UTF-8, such as ``ß`` before a no-break space."""
 
-_BASE64: Final = re.compile(r"\s*+(?:(?:[A-Za-z0-9+/]{4})++\s++)*+[A-Za-z0-9+/=]*+\s*+")
+_BASE64: Final = re.compile(r"\s*+(?>(?>[A-Za-z0-9+/]{4})++\s++)*+[A-Za-z0-9+/=]*+\s*+")
 
 
 def plain_text(text: str) -> str:

@@ -12,7 +12,7 @@ import msgspec
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.inputs.source import Fragment, Line, Record, oversized
 
-TOKEN: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+(")?|[][{},]')
+TOKEN: Final = re.compile(rb'"(?>[^"\\]++|\\.)*+(")?|[][{},]')
 """A string, whose closing quote is group 1, or a bracket or comma."""
 
 _OPENERS: Final = {b"}": b"{", b"]": b"["}
