@@ -32,9 +32,9 @@ from tocsin.stream.apps.client.reading.streams import Stream, StreamOptions
 from tocsin.stream.apps.client.results import DeadLetter, Receipt, Replacement, Replay, UpdateReceipt
 from tocsin.stream.apps.client.writing import encoding
 from tocsin.stream.apps.client.writing.encoding import Body
+from tocsin.stream.apps.client.writing.event_sender import EventSender
 from tocsin.stream.apps.client.writing.events import HeadersInput, to_headers, to_record, to_records
 from tocsin.stream.apps.client.writing.replacement import NewSet
-from tocsin.stream.apps.client.writing.sender import Sender
 from tocsin.stream.apps.client.writing.subscription_inputs import Mistakes, to_new_set
 from tocsin.stream.monitoring.counts.store import AlertCount, MatchCount
 
@@ -288,6 +288,7 @@ class Client(Closeable):
         """Send events and return their number. This is much faster than calling `publish` in a loop.
 
         ``keys`` and ``timestamps`` have one item, or None, for each event. All events get the same ``headers``.
+        Events without a key reach the alert policies in the given order.
 
         Raises
         ------
@@ -304,10 +305,10 @@ class Client(Closeable):
         encoding.require_writable_events(self.settings)
         return self._gateway.publish_many(to_records(events, keys, to_headers(headers), timestamps, self.settings))
 
-    def event_sender(self) -> Sender:
+    def event_sender(self) -> EventSender:
         """Return a sender for JSON events that the caller has validated."""
         encoding.require_writable_events(self.settings)
-        return Sender(self.settings, self.settings.topics.event_topics[0], self.connection)
+        return EventSender(self.settings, self.connection)
 
     def notifications(
         self,

@@ -30,6 +30,7 @@ from tocsin.stream.apps.client.replaying.replay import replay
 from tocsin.stream.apps.client.results import DeadLetter, Receipt, Replacement, Replay
 from tocsin.stream.apps.client.writing import replacement
 from tocsin.stream.apps.client.writing.acceptance import Acceptance, Outcomes
+from tocsin.stream.apps.client.writing.event_sender import EventSender
 from tocsin.stream.apps.client.writing.events import EventRecord, at_position
 from tocsin.stream.apps.client.writing.sender import Sender
 from tocsin.stream.base.common import deadline
@@ -108,7 +109,7 @@ class KafkaGateway(Gateway):
 
     def publish_many(self, records: Iterator[EventRecord]) -> int:
         position = 0
-        with self._sender(self._settings.topics.event_topics[0]) as sender:
+        with EventSender(self._settings, self._connection) as sender:
             try:
                 for record in records:
                     if deadline.has_passed():  # an asynchronous call was cancelled
