@@ -22,7 +22,13 @@ from tocsin.schemas.codecs.json_codec import check_size, format_scope
 from tocsin.schemas.codecs.json_syntax import json_error, parse
 from tocsin.schemas.codecs.wire_errors import expression_error, subscription_error
 from tocsin.schemas.codecs.wire_expression import encode_expression, expression_of
-from tocsin.schemas.codecs.wire_subscription import SubscriptionFields, as_time, max_json_depth, to_subscription
+from tocsin.schemas.codecs.wire_subscription import (
+    SubscriptionFields,
+    as_time,
+    max_json_depth,
+    require_decodable,
+    to_subscription,
+)
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
@@ -142,7 +148,7 @@ def _is_bundled(reader: AvroReader) -> bool:
 
 def _decode_tree(text: bytes, limits: Limits) -> Expression:
     try:
-        return _tree_decoder.decode(text)
+        return _tree_decoder.decode(require_decodable(text, limits))
     except msgspec.ValidationError as error:
         tree = _parse_field("expression", text, limits)
         raise expression_error(error, tree, "$.expression", "$.expression") from None

@@ -16,6 +16,7 @@ from tocsin.schemas.codecs.wire_subscription import (
     Warn,
     as_time,
     max_json_depth,
+    require_decodable,
     to_subscription,
 )
 from tocsin.schemas.errors import ValidationError
@@ -101,6 +102,10 @@ def decode_subscription(
         The record is invalid; ``docs/reason-codes.md`` lists the reason codes.
     """
     check_size(value, limits)
+    try:
+        require_decodable(value, limits)
+    except RecursionError:
+        return _decode_deep(id, value, limits, warn)
     return _decode_cached(id, value, limits, warn) or _decode_any(id, value, limits, warn)
 
 
@@ -135,7 +140,7 @@ def _decode_cached(id_: str, value: bytes, limits: Limits, warn: Warn | None) ->
 
 
 def _decode_deep(id_: str, value: bytes, limits: Limits, warn: Warn | None) -> Subscription:
-    """Decode a subscription that exceeds msgspec's recursion limit."""
+    """Decode a subscription that is too deep for the typed decoder."""
     record = parse(value, "subscription", max_json_depth(limits))
     tree = record.pop("expression", None) if isinstance(record, dict) else None
     try:

@@ -10,6 +10,7 @@ from typing import Any, Final, Literal
 import msgspec
 
 from tocsin.schemas.codecs.json_deep import JsonSyntaxError, TooDeepError, decode_deep
+from tocsin.schemas.codecs.json_nesting import require_shallow
 from tocsin.schemas.codecs.json_repair import TOKENS
 from tocsin.schemas.errors import ValidationError
 
@@ -53,8 +54,8 @@ def parse(value: bytes, kind: Kind, depth: int = 0) -> Any:
     kind
         The kind of record, for error messages.
     depth
-        The depth limit of the iterative parser, which takes over when msgspec reaches its recursion limit at about 900
-        levels. With 0, such a document is rejected.
+        The depth limit of the iterative parser, which takes over beyond the levels that `require_shallow` allows. With
+        0, such a document is rejected.
 
     Raises
     ------
@@ -62,7 +63,7 @@ def parse(value: bytes, kind: Kind, depth: int = 0) -> Any:
         See `json_error`.
     """
     try:
-        return _decode(value)
+        return _decode(require_shallow(value))
     except RecursionError as error:
         if not depth:
             raise json_error(error, value, kind) from None

@@ -18,6 +18,7 @@ from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Derive, Expression
 from tocsin.schemas.limits import describe_value
+from tocsin.schemas.validation.paths import ROOT, WHERE, Trail, format_path
 
 MEMBERS = (*SubscriptionFields.__struct_fields__, "expression")
 """The fields of a subscription."""
@@ -131,34 +132,36 @@ def find_unknown_name(tree: Any, path: str) -> ValidationError | None:
 
 def _mistakes(tree: Any, path: str) -> Iterator[ValidationError]:
     """Yield errors for unknown operators and fields, from left to right. The typed decoder reports wrong types."""
-    stack: list[tuple[Any, str]] = [(tree, path)]
+    stack: list[tuple[Any, Trail]] = [(tree, ROOT)]
     while stack:
-        node, place = stack.pop()
+        node, trail = stack.pop()
         if not isinstance(node, dict):
             continue
         operator = node.get("op")
         if isinstance(operator, str):
-            yield from _operator_mistakes(operator, node, place)
+            for mistake in _operator_mistakes(operator, node):
+                yield ValidationError(mistake.code, mistake.message, format_path(trail, path) + mistake.path)
         args = node.get("args")
         if isinstance(args, list):
-            stack.extend((args[i], f"{place}.args[{i}]") for i in range(len(args) - 1, -1, -1))
-        stack.append((node.get("arg"), f"{place}.arg"))
-        stack.append((node.get("where"), f"{place}.where"))
+            stack.extend((args[i], (trail, i)) for i in range(len(args) - 1, -1, -1))
+        stack.append((node.get("arg"), (trail, -1)))
+        stack.append((node.get("where"), (trail, WHERE)))
 
 
-def _operator_mistakes(operator: str, node: dict[str, Any], place: str) -> Iterator[ValidationError]:
+def _operator_mistakes(operator: str, node: dict[str, Any]) -> Iterator[ValidationError]:
+    """Yield the errors of one node, with paths relative to it."""
     if operator not in NODE_MEMBERS:
         yield ValidationError(
             "operator.unknown",
             f"unknown operator {operator!r:.40}; {_suggest(operator, NODE_MEMBERS, FOREIGN_OPERATORS)}",
-            f"{place}.op",
+            ".op",
         )
     else:
         known = ("op", *NODE_MEMBERS[operator])
         unknown = (name for name in node if name not in known)
-        yield from (_unknown_member(name, f"{operator!r}", known, f"{place}.{name:.40}") for name in unknown)
-        yield from _derive_mistakes(node.get("attribute"), f"{place}.attribute")
-        yield from _derive_mistakes(node.get("other"), f"{place}.other")
+        yield from (_unknown_member(name, f"{operator!r}", known, f".{name:.40}") for name in unknown)
+        yield from _derive_mistakes(node.get("attribute"), ".attribute")
+        yield from _derive_mistakes(node.get("other"), ".other")
 
 
 def _derive_mistakes(attribute: Any, place: str) -> Iterator[ValidationError]:

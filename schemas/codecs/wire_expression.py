@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+from tocsin.schemas.codecs.json_nesting import require_shallow
 from tocsin.schemas.codecs.wire_errors import find_unknown_name, type_error
 from tocsin.schemas.expression import And, Expression, Not, Or
 from tocsin.schemas.validation.check import inner_too_deep
@@ -79,6 +80,7 @@ def _arguments(node: Any) -> list[tuple[int, Any]]:
 def _build_node(node: Any, args: tuple[Expression, ...]) -> Expression:
     """Build a node from its untyped form and its already converted arguments."""
     if not args:
+        require_shallow(_encode(node))
         found: Expression = msgspec.convert(node, Expression)
         return found
     if node["op"] == "not":

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, get_args
 import msgspec
 
 from tocsin.schemas.alerts import parse_policy
+from tocsin.schemas.codecs.json_nesting import MAX_NESTING, require_shallow
 from tocsin.schemas.codecs.json_syntax import parse
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Expression
@@ -206,6 +207,11 @@ def max_json_depth(limits: Limits) -> int:
     Each level of the tree takes an object and an array. The enclosing record and the leaves add a few more.
     """
     return 2 * limits.depth + 20
+
+
+def require_decodable(text: bytes, limits: Limits) -> bytes:
+    """Like `require_shallow`, for a typed decoder. That reads a node again at each level above it if ``op`` is last."""
+    return require_shallow(text, min(MAX_NESTING, max_json_depth(limits)))
 
 
 def as_time(microseconds: int | None) -> datetime | None:

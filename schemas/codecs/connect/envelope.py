@@ -11,6 +11,7 @@ from tocsin.schemas.bounded_cache import BoundedCache
 from tocsin.schemas.codecs.connect.conversions import Convert, ExactConversions, TypedConversions
 from tocsin.schemas.codecs.connect.schema import read_type
 from tocsin.schemas.codecs.json_event import parse_event
+from tocsin.schemas.codecs.json_nesting import require_shallow
 from tocsin.schemas.codecs.json_repair import repair_json
 from tocsin.schemas.errors import ValidationError
 
@@ -61,12 +62,12 @@ def schema_of(text: bytes) -> Schema:
 def split_envelope(value: bytes) -> tuple[bytes, bytes] | None:
     """Return the texts of the schema and the payload, or None unless the record is an object with only these fields."""
     try:
-        envelope = _split(value)
+        envelope = _split(require_shallow(value))
     except msgspec.ValidationError:
         return None
     except _ERRORS:
         try:
-            envelope = _split(repair_json(value))
+            envelope = _split(require_shallow(repair_json(value)))
         except _ERRORS:
             return None
     return bytes(envelope.schema), bytes(envelope.payload)

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 import yaml
 
+from tocsin.schemas.codecs.json_nesting import require_shallow
 from tocsin.stream.apps.rules.cut_filters import describe_cut
 
 Steps = tuple[str | int, ...]
@@ -68,6 +69,7 @@ class Document(NamedTuple):
 def read_json(text: str) -> list[Document]:
     """Return the one document of a JSON text. Raise `DocumentError` if it is invalid."""
     try:
+        require_shallow(text.encode(errors="replace"))
         json.loads(text, parse_int=str, parse_float=str)
     except json.JSONDecodeError as error:
         remedy = _remedy(text, error.lineno, _STRICT_JSON)

@@ -9,6 +9,7 @@ from typing import Annotated, Any, TypeVar
 import msgspec
 from fastapi import Depends, Request, Response
 
+from tocsin.schemas.codecs.json_nesting import require_shallow
 from tocsin.schemas.errors import ValidationError
 from tocsin.stream.base.config.secrets import redact
 
@@ -58,7 +59,7 @@ Body = Annotated[bytes, Depends(_read_body)]
 def decode_body(decoder: msgspec.json.Decoder[Decoded], body: bytes) -> Decoded:
     """Decode a request's body, or raise `ValidationError`."""
     try:
-        return decoder.decode(body)
+        return decoder.decode(require_shallow(body))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise ValidationError("request.invalid", f"the request body is invalid: {error}; see /openapi.json") from None
 

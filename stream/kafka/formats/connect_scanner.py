@@ -24,6 +24,7 @@ from tocsin.schemas.codecs.connect.conversions import Conversions, Convert, Lost
 from tocsin.schemas.codecs.connect.envelope import OPENING, Schema, has_null_payload, schema_of, split_envelope
 from tocsin.schemas.codecs.connect.schema import Kind, Type
 from tocsin.schemas.codecs.json_event import TOP, WEIGHTS
+from tocsin.schemas.codecs.json_nesting import MAX_NESTING, require_shallow
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions.record_types import TYPE
 from tocsin.schemas.functions.structure import parents_of
@@ -172,7 +173,7 @@ class _Payloads:
         if convert is None:
             return payload
         try:
-            converted = _encode(convert(_parse(payload)))
+            converted = _encode(convert(_parse(require_shallow(payload, MAX_NESTING - 1))))  # the envelope is one
         except _LEFT_OUT:
             return b""
         return converted if len(converted) <= self._limits.record_bytes else b""
