@@ -37,6 +37,7 @@ from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.encoding.alert_log import MARKER_KEY, START_KEY, Marker, Start
 from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats.batch_time import BatchTime
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.topic_identity import TopicIdentity
 
@@ -85,6 +86,7 @@ class AlertFeed:
         self._is_open = self._is_last_due = False
         self._may_have_backlog = True
         self._marked_at: float | None = None
+        self._last_batch_time: int | None = None
 
     @property
     def delays(self) -> Delays:
@@ -171,6 +173,16 @@ class AlertFeed:
         if entries and self._running is None:
             self._start_first_use()
         self._policies.record(version, entries)
+
+    def time_batch(self, start: Offsets, end: Offsets) -> BatchTime:
+        """Return the time of the round's micro-batch. It follows that of the previous one, and the clock."""
+        since = now = time.time_ns() // 1000
+        if self._last_batch_time is not None:
+            caught_up = self._ticker.clock.at(start) + self._ticker.clock.grace
+            since = min(max(self._last_batch_time, caught_up), now)
+        if self._running is not None:  # only then does the clock tell how long the job was idle
+            self._last_batch_time = now
+        return BatchTime(since, now, self._topics.split(start), self._topics.split(end))
 
     def marker_rows(self, end: Offsets) -> list[pa.RecordBatch]:
         """Return the row that ends the round, if one is needed. It must commit with or after the offsets ``end``."""

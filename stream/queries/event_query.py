@@ -85,8 +85,9 @@ class EventBatches(QueryBatches):
             waited = perf_counter_ns()
 
             # 4 and 5. Match, and commit on the driver or in the tasks. A marker then ends the alert stage's round.
+            time = self.alerts.time_batch(start, end)
             task = msgspec.structs.replace(
-                self.task, version=version, committed=self.output.committed, manifest=manifest
+                self.task, version=version, committed=self.output.committed, manifest=manifest, time=time
             )
             passes = MatchPasses(
                 self, frame, batch, end, task, self.cleaner, self.planner, self.splitter, pieces=pieces

@@ -12,6 +12,7 @@ from tocsin.stream.commit import piece_rows
 from tocsin.stream.commit.task_report import MeteredInput
 from tocsin.stream.commit.task_rows import Batches, Finish, WorkerFunction
 from tocsin.stream.kafka.formats import rows
+from tocsin.stream.kafka.formats.batch_time import BatchTime
 from tocsin.stream.kafka.formats.packed_rows import packed
 from tocsin.stream.queries.pass_cost import SMALL_EVENTS, PassCost
 from tocsin.stream.queries.shard_pass import match_shards, position_in
@@ -32,6 +33,7 @@ class PassArguments(NamedTuple):
     manifest: bytes
     committed: Offsets
     boundary_events: int
+    time: BatchTime
 
     @classmethod
     def of(cls, task: MatchTask) -> PassArguments:

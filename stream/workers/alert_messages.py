@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 from collections.abc import Mapping
 from functools import partial
-from time import time_ns
 from typing import NamedTuple
 
 import msgspec
@@ -63,6 +62,7 @@ class MessageWriter:
         self._builder = BatchBuilder(snapshot, task.hides_unmatched)
         self._offsets: list[Int64s] = []
         self._times: list[Int64s] = []
+        self._is_usable: list[Flags] = []
         self._replayed: list[int] = []
         self._partition, self._records = -1, 0
         self._warnings: dict[str, str | None] = {}
@@ -74,17 +74,20 @@ class MessageWriter:
 
     def add(self, records: pa.RecordBatch, rows: Int64s, block: MatchedBlock, matches: PolicyMatches) -> None:
         """Add some records, of which those at ``rows`` are the events of a block."""
-        now = time_ns() // 1000
         self._partition = records.column("partition")[0].as_py()
         self._records += records.num_rows
-        self._offsets.append(records.column("offset").to_numpy())
-        self._times.append(times := _alert_times(records.column("millis").to_numpy(), now))
+        self._offsets.append(offsets := records.column("offset").to_numpy())
+        times, is_usable = self._alert_times(records.column("millis").to_numpy(), offsets)
+        self._times.append(times)
+        self._is_usable.append(is_usable)
         if originals := original_timestamps(records):
-            self._replayed += self._offsets[-1][list(originals)].tolist()
+            self._replayed += offsets[list(originals)].tolist()
         if originals and not self._task.ignores_replay_timestamp:
+            replayed = list(originals)
+            original_times, _ = self._alert_times([*originals.values()], offsets[replayed])
             times = times.copy()
-            times[list(originals)] = np.minimum(times[list(originals)], _alert_times([*originals.values()], now))
-        self._builder.add(matches, partial(self._describe, block, times[rows], self._offsets[-1][rows]))
+            times[replayed] = np.minimum(times[replayed], original_times)
+        self._builder.add(matches, partial(self._describe, block, times[rows], offsets[rows]))
         self._check_names(block.block, matches.absent)
         self._check_keys(block.block, matches.several)
 
@@ -101,10 +104,20 @@ class MessageWriter:
         columns = batch.events.columns
         records = np.searchsorted(offsets, columns[col.OFFSET])
         columns[col.ORDER] = times[records]
-        first, strays = int(columns[col.ORDER].min()), np.packbits(find_strays(times)[records]).tobytes()
+        # At the end of a message, the job's own times would pass for right ones, and hold their keys back.
+        is_stray = find_strays(times) | ~np.concatenate(self._is_usable)
+        first, strays = int(columns[col.ORDER].min()), np.packbits(is_stray[records]).tobytes()
         message = msgspec.structs.replace(message, first=first, batch=batch.encode(), strays=strays)
         matched = np.flatnonzero(matches)
         return Finished(message, int(offsets[0]), batch.ids.take(matched), matches[matched])
+
+    def _alert_times(self, millis: Int64s | list[int], offsets: Int64s) -> tuple[Int64s, Flags]:
+        """Like `tocsin.stream.kafka.encoding.alert_log.alert_time`, for milliseconds. Also return which were usable."""
+        given, time = np.asarray(millis), self._task.time
+        is_usable = (given != NO_TIMESTAMP) & (given >= GREGORIAN_MILLIS) & (given <= (time.now + MAX_AHEAD) // 1000)
+        if not is_usable.all():
+            given = np.where(is_usable, given, time.millis_at(self._task.topic, self._partition, offsets))
+        return given * 1000, is_usable
 
     def _check_names(self, block: EventBlock, absent: Mapping[str, int]) -> None:
         """If there are many names, each message checks others."""
@@ -153,10 +166,3 @@ def without_events(value: bytes, offsets: list[int]) -> bytes:
     columns = batch.events.columns
     batch.groups[col.ROLE, np.repeat(np.isin(columns[col.OFFSET], offsets), columns[col.GROUPS])] = col.IGNORED
     return msgspec.msgpack.encode(msgspec.structs.replace(message, batch=batch.encode()))
-
-
-def _alert_times(millis: Int64s | list[int], now: int) -> Int64s:
-    """Like `tocsin.stream.kafka.encoding.alert_log.alert_time`, for timestamps in milliseconds."""
-    given = np.asarray(millis)
-    is_usable = (given != NO_TIMESTAMP) & (given >= GREGORIAN_MILLIS) & (given <= (now + MAX_AHEAD) // 1000)
-    return np.where(is_usable, given * 1000, now)

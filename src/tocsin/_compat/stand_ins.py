@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager, nullcontext
 from types import SimpleNamespace
 from typing import Any
 
+from tocsin.stream.kafka.formats.batch_time import BatchTime
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.index_versions import FullWait, IndexVersions, LocalPins
 from tocsin.stream.state.barrier import Barrier
@@ -32,6 +33,9 @@ class _NoAlerts:
 
     def idle(self) -> AbstractContextManager[bool]:
         return nullcontext(False)
+
+    def time_batch(self, start: object, end: object) -> BatchTime:
+        return BatchTime.present()
 
     def marker_rows(self, end: object) -> list[Any]:
         return []

@@ -17,6 +17,7 @@ from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.schemas.records import DeadLetter, Event, Ranking
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.kafka.formats import spool
+from tocsin.stream.kafka.formats.batch_time import BatchTime
 from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.encoding import Encoding, NotificationEncoder, notification_encoder
 
@@ -54,7 +55,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     findings from a random sample, and changes no record. Unless ``boundary_events`` is 0, a commit boundary follows
     at most that many events. For an index in an object store, ``manifest`` is the content of the version's manifest.
     With ``keeps_unmatched``, the output has the events that matched nothing. A task reports its progress at
-    intervals of ``report_seconds``.
+    intervals of ``report_seconds``. No record may depend on a worker's clock, so ``time`` stands for it.
     """
 
     index: str
@@ -79,6 +80,7 @@ class MatchTask(msgspec.Struct, frozen=True):
     keeps_unmatched: bool = False
     report_seconds: float = math.inf
     ignores_replay_timestamp: bool = False
+    time: BatchTime = msgspec.field(default_factory=BatchTime.present)
 
     @property
     def counts_unmatched(self) -> bool:
