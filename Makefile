@@ -23,6 +23,7 @@
 ##   make spark-versions run the DataFrame tests and a job with kills on each supported Spark, and on an older broker
 ##   make version-ranges run the core tests with the lowest and with the newest versions of the dependencies
 ##   make container-test build the image, and run the Compose file and the pod's containers on Docker or Podman
+##   make bare-test      run make demo and make test in a minimal Debian without Java (needs root and debootstrap)
 ##   make cluster-test   inject incidents into a cluster of several hosts (needs Linux namespaces and SeaweedFS)
 ##   make examples       run the Java, Go and JavaScript examples against a job (needs a JDK, Maven, Go and npm)
 ##   make debezium       run the recipe for Debezium, and compare its notifications with SQL (needs PostgreSQL)
@@ -46,6 +47,7 @@
 ##   make golden-log     write the golden alert log of this version, for a release
 ##
 ## PYTHON=/path/to/python3 selects the interpreter for .venv. ARGS passes arguments on: make test ARGS=tests/index.
+## AUTO_INSTALL=0 forbids installing Java and python3-venv where they are missing.
 
 VENV := .venv
 BIN := $(VENV)/bin
@@ -68,7 +70,7 @@ PYTEST = $(BIN)/pytest -n $(WORKERS) --no-loadscope-reorder -rfEs
 # pip records the version, so a new one must be installed again.
 METADATA = pyproject.toml requirements.lock src/tocsin/_distribution.py
 
-.PHONY: help release-check cluster-test demo console setup wheel test test-long test-all test-fast coverage upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
+.PHONY: help release-check bare-test cluster-test demo console setup wheel test test-long test-all test-fast coverage upgrade-test container-test spark-versions version-ranges examples check compare figures bench papers faults soak fuzz fuzz-matching event-ruler lucene rsigma debezium golden golden-log docs site lock clean java
 
 help:
 	@sed -En 's/^## ?//p' Makefile
@@ -120,6 +122,9 @@ examples: setup
 
 cluster-test: setup
 	$(BIN)/python -m tests.cluster.run $(ARGS)
+
+bare-test: $(VENV)/.has-dev
+	$(BIN)/python -m tests.bare_machine.run $(ARGS)
 
 release-check: $(VENV)/.has-dev
 	$(BIN)/python -m tests.release.run $(ARGS)
@@ -188,18 +193,23 @@ site: $(VENV)/.has-site
 	$(BIN)/sphinx-build --quiet --fail-on-warning --fresh-env --conf-dir docs --doctree-dir build/doctrees . build/site
 	@echo "tocsin: open build/site/index.html" >&2
 
-java:
-	@sh deploy/java.sh
+# Java may be installed into the virtual environment, so that comes first.
+java: | $(VENV)/.has-python
+	@sh deploy/java.sh $(VENV)
 
-$(VENV)/.has-demo: $(METADATA)
+$(VENV)/.has-python:
+	@sh deploy/environment.sh $(VENV)
+	@touch $@
+
+$(VENV)/.has-demo: $(METADATA) | $(VENV)/.has-python
 	@sh deploy/environment.sh $(VENV) demo
 	@touch $@
 
-$(VENV)/.has-dev: $(METADATA)
+$(VENV)/.has-dev: $(METADATA) | $(VENV)/.has-python
 	@sh deploy/environment.sh $(VENV) dev
 	@touch $@
 
-$(VENV)/.has-site: $(METADATA)
+$(VENV)/.has-site: $(METADATA) | $(VENV)/.has-python
 	@sh deploy/environment.sh $(VENV) site
 	@touch $@
 

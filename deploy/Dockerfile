@@ -16,7 +16,7 @@ RUN python requirements.py $EXTRAS > requirements.txt \
 
 # The wheel of "make wheel". Its kernels run on every x86-64 processor with AVX2.
 FROM dependencies AS wheel
-COPY README.md LICENSE ./
+COPY README.md LICENSE setup.py ./
 COPY deploy/build_wheel.py deploy/
 COPY src src
 COPY schemas schemas

@@ -6,6 +6,7 @@ the checkout's own cache gets into the wheel.
 
 import argparse
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -30,6 +31,7 @@ def main() -> None:
     parser.add_argument("--output", type=Path, default=ROOT / "dist", help="the wheel's folder (default: dist)")
     parser.add_argument("--or-plain", action="store_true", help="leave the kernels out on a host that cannot run them")
     options = parser.parse_args()
+    runpy.run_path(str(ROOT / "setup.py"))  # exits if the tree has lost its symbolic links
     with tempfile.TemporaryDirectory(prefix="tocsin-wheel-") as folder:
         project = copy_project(Path(folder))
         has_kernels = sys.platform == "linux" and add_kernels(project)

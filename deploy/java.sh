@@ -1,23 +1,61 @@
 #!/bin/sh
-# Exits with code 1 and a one-line message if there is no Java runtime that can run Kafka and Spark.
-# stream/base/jvm/java.py does the same lookup at run time; this script runs before anything is installed.
+# Finds or installs a Java runtime that can run Kafka and Spark, or exits with code 1. Usage: java.sh [ENVIRONMENT]
+# A conda client installs it into the folder jdk of that virtual environment (default: .venv).
+# stream/base/jvm/java.py does the same lookup at run time; this script runs before the packages are installed.
 set -eu
+. "$(dirname "$0")/common.sh"
 
 oldest=17
 remedy="install Java $oldest or newer (Debian and Ubuntu: apt-get install openjdk-17-jre-headless; macOS: brew install openjdk@17; conda: conda install -c conda-forge openjdk=17) or point JAVA_HOME at it"
+jdk=${1:-.venv}/jdk
+case $jdk in /*) ;; *) jdk=$PWD/$jdk ;; esac
 
-fail() {
-    echo "tocsin: $1; $remedy" >&2
-    exit 1
+# Prints why a Java cannot be used, or nothing if it can.
+find_fault() {
+    version=$("$1" -version 2>&1 | sed -n 's/.*version "\(1\.\)\{0,1\}\([0-9]*\).*/\2/p' | head -n 1)
+    if [ -z "$version" ]; then
+        echo "$1 -version did not print a version"
+    elif [ "$version" -lt "$oldest" ]; then
+        echo "$1 is Java $version, but Kafka and Spark need $oldest"
+    fi
+}
+
+is_usable() { [ -z "$(find_fault "$1")" ]; }
+
+find_conda() {
+    for client in micromamba mamba conda; do
+        if is_on_path "$client"; then return; fi
+    done
+    return 1
+}
+
+install_with_conda() {
+    set -- "$client" create --yes --quiet --prefix "$jdk" --override-channels --channel conda-forge "openjdk=$oldest"
+    log_info "$fault"
+    log_info "running: $*"
+    rm -rf "$jdk"
+    "$@" >&2 && is_usable "$jdk/bin/java" && return
+    rm -rf "$jdk"
+    fail "$client could not install Java; $remedy"
 }
 
 if [ -n "${JAVA_HOME:-}" ]; then
-    java=$JAVA_HOME/bin/java
-    [ -x "$java" ] || fail "JAVA_HOME is $JAVA_HOME, but there is no bin/java in it"
+    fault="JAVA_HOME is $JAVA_HOME, but there is no bin/java in it"
+    [ ! -x "$JAVA_HOME/bin/java" ] || fault=$(find_fault "$JAVA_HOME/bin/java")
+elif is_on_path java; then
+    fault=$(find_fault "$(command -v java)")
 else
-    java=$(command -v java) || fail "Kafka and Spark need a Java runtime and none was found"
+    fault="Kafka and Spark need a Java runtime and none was found"
 fi
 
-version=$("$java" -version 2>&1 | sed -n 's/.*version "\(1\.\)\{0,1\}\([0-9]*\).*/\2/p' | head -n 1) || version=
-[ -n "$version" ] || fail "$java -version did not print a version"
-[ "$version" -ge "$oldest" ] || fail "$java is Java $version, but Kafka and Spark need $oldest"
+if [ -z "$fault" ] || is_usable "$jdk/bin/java"; then
+    exit 0
+elif is_usable java; then
+    fail "$fault; unset JAVA_HOME to use $(command -v java)"
+elif may_install && find_conda; then
+    install_with_conda
+elif [ -n "${JAVA_HOME:-}" ] || is_on_path java; then
+    fail "$fault; $remedy" # beside another Java, apt-get would change the machine's default
+else
+    apt_install openjdk-17-jre-headless openjdk-21-jre-headless && is_usable java || fail "$fault; $remedy"
+fi

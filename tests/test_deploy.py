@@ -213,7 +213,7 @@ def test_the_environment_script_handles_an_interpreter_path_with_a_space(tmp_pat
     python = tmp_path / "a folder" / "python3"
     python.parent.mkdir()
     python.symlink_to("/bin/false")
-    environment = os.environ | {"PYTHON": str(python)}
+    environment = os.environ | {"PYTHON": str(python), "AUTO_INSTALL": "0"}
     made = [str(ROOT / "deploy" / "environment.sh"), str(tmp_path / "venv"), "demo"]
     result = subprocess.run(["sh", *made], env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 1
@@ -233,9 +233,8 @@ def test_an_old_java_is_reported_with_its_major_version(version: str, major: str
     java.parent.mkdir()
     java.write_text(f"#!/bin/sh\necho 'openjdk version \"{version}\"' >&2\n")
     java.chmod(0o755)
-    environment = os.environ | {"JAVA_HOME": str(tmp_path)}
-    result = subprocess.run(
-        ["sh", str(ROOT / "deploy" / "java.sh")], env=environment, capture_output=True, text=True, check=False
-    )
+    environment = os.environ | {"JAVA_HOME": str(tmp_path), "AUTO_INSTALL": "0"}
+    command = ["sh", str(ROOT / "deploy" / "java.sh"), str(tmp_path / "venv")]
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 1
     assert f"{java} is Java {major}, but Kafka and Spark need 17" in result.stderr

@@ -60,6 +60,7 @@ CHECKS = (
     Check("check"),
     Check("cluster-test", programs=("unshare", "nsenter", "ip", "weed")),
     Check("container-test", programs=("docker info or podman info",)),
+    Check("bare-test", programs=("debootstrap", "unshare --mount true")),
     Check("compare"),
     Check("faults", arguments=FAULTS),
     Check("version-ranges", programs=("python3.11 or micromamba", "python3.14 or micromamba")),

@@ -21,7 +21,7 @@ def copy_checkout(folder):
     ignored = shutil.ignore_patterns("__pycache__", "*.egg-info", "build")
     for name in (*PACKAGES, "src", "skinny"):
         shutil.copytree(ROOT / name, folder / name, symlinks=True, ignore=ignored)
-    for name in ("pyproject.toml", "README.md", "LICENSE"):
+    for name in ("pyproject.toml", "setup.py", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, folder)
     return folder
 

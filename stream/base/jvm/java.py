@@ -6,6 +6,8 @@ import os
 import re
 import shutil
 import subprocess
+import sys
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
@@ -16,6 +18,9 @@ MIN_VERSION = 17
 """The minimum Java version of Kafka 4 and Spark 4."""
 
 ANSWER_SECONDS = 60.0
+
+FALLBACK = Path(sys.prefix, "jdk", "bin", "java")
+"""The Java that a checkout's make targets install into the virtual environment, if the machine has no usable one."""
 
 REMEDY = (
     f"install Java {MIN_VERSION} or newer (Debian, Ubuntu: apt-get install openjdk-17-jre-headless; macOS: brew "
@@ -32,14 +37,23 @@ def java_executable() -> Path:
 def java_home() -> Path:
     """Return the installation folder of the Java under JAVA_HOME or, if that is unset, on PATH.
 
-    Java itself is asked, because the executable may be a shim of a version manager or the launcher stub of macOS.
+    If that Java is unusable, `FALLBACK` takes its place.
 
     Raises
     ------
     TocsinError
         Java is missing, does not start, or is too old.
     """
-    java = _find()
+    try:
+        return _ask_home(_find())
+    except TocsinError:
+        with suppress(TocsinError):
+            return _ask_home(FALLBACK)
+        raise
+
+
+def _ask_home(java: Path) -> Path:
+    """Ask Java itself, because the executable may be a shim of a version manager or the launcher stub of macOS."""
     answer = _describe(java)
     version = re.search(r'version "(?:1\.)?(\d+)', answer)
     if version is not None and int(version[1]) < MIN_VERSION:

@@ -12,6 +12,7 @@ from tests.support.ports import free_ports
 from tests.support.waiting import wait_for
 from tocsin.index.segments.storage.cache_folder import cache_folder
 from tocsin.stream.base.jvm import jars
+from tocsin.stream.base.jvm.java import java_executable
 
 VERSION = "2.3.1.Final"
 SHA256 = "be3a1b4358cf0e4a1b11a8a4dca04ea9c25f575fb70a9fc93d3f2df0f8fbbfd8"
@@ -48,7 +49,7 @@ def running_apicurio(log):
 
     with log.open("wb") as output:
         process = subprocess.Popen(
-            ["java", *options, "-jar", fetch_jar()], stdout=output, stderr=output, cwd=log.parent
+            [java_executable(), *options, "-jar", fetch_jar()], stdout=output, stderr=output, cwd=log.parent
         )
     try:
         wait_for(answers, 300, "Apicurio did not start")

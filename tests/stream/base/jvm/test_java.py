@@ -20,6 +20,14 @@ def _fresh() -> Iterator[None]:
     java.java_home.cache_clear()
 
 
+@pytest.fixture
+def jdk(monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Replace the virtual environment's own Java by an empty folder."""
+    folder = tmp_path_factory.mktemp("jdk")
+    monkeypatch.setattr(java, "FALLBACK", folder / "bin" / "java")
+    return folder
+
+
 def _fake_java(folder: Path, version: str) -> None:
     program = folder / "bin" / "java"
     program.parent.mkdir()
@@ -37,6 +45,16 @@ def test_java_home_wins(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None
     _fake_java(tmp_path, "21.0.1")
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))
     assert java.java_executable() == tmp_path / "bin" / "java"
+
+
+@pytest.mark.parametrize("version", [None, "11.0.2", "21.0.1"])
+def test_the_java_of_the_virtual_environment_replaces_only_an_unusable_one(monkeypatch, tmp_path, jdk, version):
+    _fake_java(jdk, "17.0.2")
+    if version:
+        _fake_java(tmp_path, version)
+    monkeypatch.delenv("JAVA_HOME", raising=False)
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+    assert java.java_home() == (tmp_path if version == "21.0.1" else jdk)
 
 
 def test_the_home_of_a_shim_is_that_of_the_java_it_starts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -71,6 +89,7 @@ def test_only_conflicting_options_are_removed(monkeypatch: pytest.MonkeyPatch, i
     assert java_environment().get("_JAVA_OPTIONS") == kept
 
 
+@pytest.mark.usefixtures("jdk")
 def test_missing_java_is_reported_with_a_remedy(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.delenv("JAVA_HOME", raising=False)
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -78,6 +97,7 @@ def test_missing_java_is_reported_with_a_remedy(monkeypatch: pytest.MonkeyPatch,
         java.java_executable()
 
 
+@pytest.mark.usefixtures("jdk")
 def test_java_home_without_java_is_reported(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))
     with pytest.raises(TocsinError, match="no bin/java in it"):
@@ -85,6 +105,7 @@ def test_java_home_without_java_is_reported(monkeypatch: pytest.MonkeyPatch, tmp
 
 
 @pytest.mark.parametrize("version", ["11.0.2", "1.8.0_402"])
+@pytest.mark.usefixtures("jdk")
 def test_old_java_is_rejected(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, version: str) -> None:
     _fake_java(tmp_path, version)
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))
@@ -92,6 +113,7 @@ def test_old_java_is_rejected(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, v
         java.java_executable()
 
 
+@pytest.mark.usefixtures("jdk")
 def test_hanging_java_times_out(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     _fake_java(tmp_path, "21.0.1")
     (tmp_path / "bin" / "java").write_text("#!/bin/sh\nexec sleep 60\n")

@@ -1,0 +1,199 @@
+"""The set-up scripts install only what is missing, and only where they may.
+
+Their ``PATH`` holds a few tools and stubs of the installers, so they cannot change this machine. ``make bare-test``
+runs the real apt-get.
+"""
+
+import os
+import pty
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[1]
+TOOLS = ("cat", "cp", "dirname", "env", "find", "head", "ln", "mkdir", "rm", "sed", "sh", "touch")
+LINKS = ("src/tocsin/schemas", "src/tocsin/index", "src/tocsin/stream", "skinny/src", "skinny/LICENSE")
+INSTALL = "apt-get install --yes --no-install-recommends"
+NO_JAVA = "none was found; install Java 17 or newer"
+
+
+class Machine:
+    """A small checkout and a ``PATH``. The user is root, and installing is turned off."""
+
+    def __init__(self, folder):
+        self.tree, self.bin, self.log = folder / "a tree", folder / "bin", folder / "calls"
+        self.variables = {"PATH": str(self.bin), "AUTO_INSTALL": "0"}
+        self.bin.mkdir()
+        self.log.touch()
+        for tool in TOOLS:
+            (self.bin / tool).symlink_to(shutil.which(tool))
+        self.write(self.bin / "id", "echo 0")
+        self.java = self.write_java(folder / "java", "17.0.2")
+        self.add("apt-get", f'case $* in *jre*) cp "{self.java}" "{self.bin}" ;; esac')
+        self.add("sudo", '"$@"')
+        shutil.copytree(ROOT / "deploy", self.tree / "deploy")
+        for name in ("setup.py", "skinny/setup.py", "LICENSE", "src/tocsin/__init__.py", *LINKS):
+            (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / name, self.tree / name, follow_symlinks=False)
+        for package in ("schemas", "index", "stream"):
+            self.write(self.tree / package / "__init__.py", "")
+
+    def write(self, path, script):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"#!/bin/sh\n{script}\n")
+        path.chmod(0o755)
+        return path
+
+    def write_java(self, path, version):
+        return self.write(path, f"echo 'openjdk version \"{version}\"' >&2")
+
+    def add(self, name, script):
+        self.write(self.bin / name, f'echo "{name} $*" >> "{self.log}"\n{script}')
+
+    def add_conda(self, name="micromamba"):
+        self.add(name, f'mkdir -p "$5/bin" && cp "{self.java}" "$5/bin"')
+
+    def allow_installing(self):
+        del self.variables["AUTO_INSTALL"]
+
+    @property
+    def calls(self):
+        return self.log.read_text().splitlines()
+
+    def run(self, script, *arguments, **streams):
+        streams = {"stdin": subprocess.DEVNULL, "stderr": subprocess.PIPE} | streams
+        command = ["sh", f"deploy/{script}", *arguments]
+        return subprocess.run(command, cwd=self.tree, env=self.variables, text=True, timeout=300, **streams)
+
+
+@pytest.fixture
+def machine(tmp_path):
+    return Machine(tmp_path)
+
+
+@pytest.mark.parametrize("has_java_home", [False, True])
+def test_a_usable_java_wins(machine, has_java_home):
+    machine.allow_installing()
+    machine.add_conda()
+    machine.write_java(machine.tree / "bin/java" if has_java_home else machine.bin / "java", "21.0.1")
+    machine.variables["JAVA_HOME"] = str(machine.tree) * has_java_home
+    assert (machine.run("java.sh").returncode, machine.calls) == (0, [])
+
+
+def test_a_wrong_java_home_installs_nothing_beside_a_usable_java(machine):
+    machine.allow_installing()
+    machine.add_conda()
+    machine.write_java(machine.bin / "java", "17.0.2")
+    machine.variables["JAVA_HOME"] = "/none"
+    assert "no bin/java in it; unset JAVA_HOME" in machine.run("java.sh").stderr
+    assert machine.calls == []
+
+
+@pytest.mark.parametrize(("client", "has_old_java"), [("micromamba", False), ("mamba", True), ("conda", False)])
+def test_a_conda_client_installs_java_once_from_conda_forge(machine, client, has_old_java):
+    machine.allow_installing()
+    machine.add_conda(client)
+    if has_old_java:
+        machine.write_java(machine.bin / "java", "11.0.2")
+    assert [machine.run("java.sh").returncode for _ in range(2)] == [0, 0]
+    options = "--override-channels --channel conda-forge openjdk=17"
+    assert machine.calls == [f"{client} create --yes --quiet --prefix {machine.tree}/.venv/jdk {options}"]
+
+
+def test_a_failure_of_conda_leaves_nothing_and_does_not_lead_to_apt(machine):
+    machine.allow_installing()
+    machine.add("conda", 'mkdir -p "$5"; exit 1')
+    assert "conda could not install Java; install Java 17" in machine.run("java.sh").stderr
+    assert len(machine.calls) == 1
+    assert not (machine.tree / ".venv/jdk").exists()
+
+
+def test_root_gets_java_from_apt_and_sees_the_command(machine):
+    machine.allow_installing()
+    done = machine.run("java.sh")
+    assert (done.returncode, machine.calls) == (0, ["apt-get update", f"{INSTALL} openjdk-17-jre-headless"])
+    assert all(call in done.stderr for call in machine.calls)
+
+
+def test_a_distribution_without_java_17_gets_21(machine):
+    machine.allow_installing()
+    machine.add("apt-get", f'case $* in *21*) cp "{machine.java}" "{machine.bin}" ;; *) exit 100 ;; esac')
+    assert machine.run("java.sh").returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("version", "java_home", "message"),
+    [("1.8.0_402", "", "is Java 8, but Kafka and Spark need 17"), (None, "/none", "there is no bin/java in it")],
+)
+def test_apt_never_installs_beside_another_java(machine, version, java_home, message):
+    machine.allow_installing()
+    machine.variables["JAVA_HOME"] = java_home
+    if version:
+        machine.write_java(machine.bin / "java", version)
+    done = machine.run("java.sh")
+    assert (done.returncode, machine.calls) == (1, [])
+    assert message in done.stderr
+
+
+def test_a_user_without_a_terminal_gets_the_remedy(machine):
+    machine.allow_installing()
+    machine.write(machine.bin / "id", "echo 1000")
+    assert NO_JAVA in machine.run("java.sh").stderr
+    assert machine.calls == []
+
+
+@pytest.mark.parametrize(("answer", "programs"), [("y", ["sudo", "apt-get", "apt-get"]), ("n", []), ("", [])])
+def test_a_user_in_a_terminal_is_asked(machine, answer, programs):
+    machine.allow_installing()
+    machine.write(machine.bin / "id", "echo 1000")
+    keyboard, terminal = pty.openpty()
+    with os.fdopen(keyboard, "r+b", buffering=0) as user, os.fdopen(terminal) as streams:
+        user.write(f"{answer}\n".encode())
+        done = machine.run("java.sh", stdin=streams, stderr=streams)
+        shown = b""
+        while b"[y/N]" not in shown:
+            shown += os.read(keyboard, 4096)
+    assert INSTALL.encode() in shown
+    assert (done.returncode == 0, [call.split()[0] for call in machine.calls]) == (answer == "y", programs)
+
+
+@pytest.mark.parametrize("has_conda", [False, True])
+def test_the_variable_turns_installing_off(machine, has_conda):
+    if has_conda:
+        machine.add_conda()
+    assert NO_JAVA in machine.run("java.sh").stderr
+    assert machine.calls == []
+
+
+@pytest.mark.parametrize("may_install", [False, True])
+def test_a_missing_venv_module_is_installed_and_the_jdk_is_kept(machine, may_install):
+    if may_install:
+        machine.allow_installing()
+    machine.add("apt-get", f'touch "{machine.tree}/installed"')
+    system_python = "case $2 in *base_prefix*) echo python3.12-venv ;; *ensurepip | venv) [ -f installed ] ;; esac"
+    machine.write(machine.bin / "python3", system_python)
+    java = machine.write_java(machine.tree / ".venv/jdk/bin/java", "17.0.2")
+    stale = machine.write(machine.tree / ".venv/bin/tocsin", "")
+    done = machine.run("environment.sh", ".venv")
+    assert machine.calls == ["apt-get update", f"{INSTALL} python3.12-venv"] * may_install
+    assert ("install its venv module" in done.stderr) is not may_install
+    assert (done.returncode == 0, java.exists(), stale.exists()) == (may_install, True, False)
+
+
+@pytest.mark.parametrize("leaves_files", [False, True])
+def test_lost_links_stop_a_build_and_are_restored(machine, leaves_files):
+    def build(project):
+        command = [sys.executable, "-c", "import runpy; runpy.run_path('setup.py')"]
+        return subprocess.run(command, cwd=machine.tree / project, capture_output=True, text=True)
+
+    for name in LINKS:
+        (machine.tree / name).unlink()
+        if leaves_files:
+            (machine.tree / name).write_text(str((ROOT / name).readlink()))
+    assert all("has lost its symbolic links" in build(project).stderr for project in (".", "skinny"))
+    machine.run("environment.sh", ".venv")
+    assert [(machine.tree / name).readlink() for name in LINKS] == [(ROOT / name).readlink() for name in LINKS]
+    assert [build(project).returncode for project in (".", "skinny")] == [0, 0]
