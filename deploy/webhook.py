@@ -4,13 +4,25 @@ import hashlib
 import signal
 import sys
 import threading
+import time
 import urllib.request
+from email.utils import mktime_tz, parsedate_tz
 from http.client import HTTPException
 from queue import SimpleQueue
+from typing import NamedTuple
+from urllib.error import HTTPError
 
 from confluent_kafka import Consumer, Message, TopicPartition
 
 FIRST_WAIT_SECONDS, LONGEST_WAIT_SECONDS, TIMEOUT_SECONDS = 0.5, 30.0, 10.0
+LONGEST_RETRY_AFTER_SECONDS = 3600.0
+
+
+class Answer(NamedTuple):
+    """Whether the receiver has accepted a record, and the seconds that it asks to wait otherwise."""
+
+    is_accepted: bool
+    retry_after: float = 0.0
 
 
 class NoRedirects(urllib.request.HTTPRedirectHandler):
@@ -26,8 +38,17 @@ def idempotency_key(record: Message) -> str:
     return f"{record.topic()}/{record.partition()}/{record.offset()}/{record.timestamp()[1]}/{digest}"
 
 
-def post(url: str, record: Message) -> bool:
-    """Post a record, and return whether the receiver has accepted it."""
+def parse_retry_after(header: str) -> float:
+    """Return the seconds of a ``Retry-After`` header, which is a number or a date. An invalid one gives 0."""
+    try:
+        seconds = mktime_tz(date) - time.time() if (date := parsedate_tz(header)) else int(header)
+    except (ValueError, OverflowError):
+        return 0.0
+    return max(0.0, min(seconds, LONGEST_RETRY_AFTER_SECONDS))
+
+
+def post(url: str, record: Message) -> Answer:
+    """Post a record once."""
     key = idempotency_key(record)
     headers = {"Content-Type": "application/json", "Idempotency-Key": f'"{key}"'}
     request = urllib.request.Request(url, record.value(), headers, method="POST")
@@ -35,26 +56,29 @@ def post(url: str, record: Message) -> bool:
         urllib.request.build_opener(NoRedirects).open(request, timeout=TIMEOUT_SECONDS).close()
     except (OSError, HTTPException) as error:
         print(f"will retry {key}: {error!r}", file=sys.stderr)
-        return False
-    return True
+        header = error.headers.get("Retry-After", "") if isinstance(error, HTTPError) else ""
+        return Answer(False, parse_retry_after(header))
+    return Answer(True)
 
 
 class Retry(threading.Thread):
     """Posts a rejected record until it is accepted. Meanwhile its partition is paused, and the others go on."""
 
-    def __init__(self, consumer: Consumer, url: str, record: Message) -> None:
+    def __init__(self, consumer: Consumer, url: str, record: Message, retry_after: float) -> None:
         super().__init__(daemon=True)
         self._consumer, self._url, self._record = consumer, url, record
+        self._retry_after = retry_after
         self._partition = TopicPartition(record.topic(), record.partition())
         self._cancelled, self.is_accepted = threading.Event(), False
         consumer.pause([self._partition])
         self.start()
 
     def run(self) -> None:
-        """Retry with exponential backoff."""
+        """Retry with exponential backoff, but no sooner than the receiver asks."""
         wait = FIRST_WAIT_SECONDS
-        while not self.is_accepted and not self._cancelled.wait(wait):
-            self.is_accepted, wait = post(self._url, self._record), min(2 * wait, LONGEST_WAIT_SECONDS)
+        while not self.is_accepted and not self._cancelled.wait(max(wait, self._retry_after)):
+            self.is_accepted, self._retry_after = post(self._url, self._record)
+            wait = min(2 * wait, LONGEST_WAIT_SECONDS)
 
     def finish(self) -> None:
         """Stop retrying and resume the partition. If the record was not accepted, its next owner reads it again."""
@@ -93,10 +117,10 @@ def main(brokers: str, topic: str, url: str) -> None:
             continue
         if record.error():
             print(record.error(), file=sys.stderr)
-        elif post(url, record):
+        elif (answer := post(url, record)).is_accepted:
             consumer.store_offsets(record)
         else:
-            retries[record.partition()] = Retry(consumer, url, record)
+            retries[record.partition()] = Retry(consumer, url, record, answer.retry_after)
     consumer.close()
 
 

@@ -8,11 +8,13 @@ import uuid
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from deploy import webhook
 from tests.support.waiting import wait_for
 
 RECIPE = Path(__file__).parents[1] / "deploy" / "webhook.py"
@@ -30,6 +32,8 @@ class Receiver(BaseHTTPRequestHandler):
         elif status != DISCONNECT:
             self.send_response(status)
             self.send_header("Location", "/")
+            if self.server.retry_after:
+                self.send_header("Retry-After", self.server.retry_after.pop(0))
             self.end_headers()
 
     def do_GET(self):
@@ -53,9 +57,10 @@ def running(*arguments):
 
 
 @contextmanager
-def receiving(failures):
+def receiving(failures, retry_after=()):
     with ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
         server.requests, server.failures, server.released = [], failures, threading.Event()
+        server.retry_after = list(retry_after)
         server.url = f"http://127.0.0.1:{server.server_port}/"
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         try:
@@ -81,6 +86,39 @@ def send(client, topic, partition, values):
     for value in values:
         producer.produce(topic, value, partition=partition)
     assert producer.flush(120) == 0
+
+
+@pytest.mark.parametrize(
+    ("header", "seconds"),
+    [
+        ("120", 120),
+        ("Thu, 01 Jan 1970 00:03:00 GMT", 80),
+        ("Thu, 01 Jan 1970 00:01:00 GMT", 0),
+        ("9" * 400, 3600),
+        *((invalid, 0) for invalid in ("", "soon", "-5", "nan", "Thu, 01 Jan 99999 00:00:00 GMT")),
+    ],
+)
+def test_retry_after_is_a_number_or_a_date(monkeypatch, header, seconds):
+    monkeypatch.setattr(webhook, "time", SimpleNamespace(time=lambda: 100))
+    assert webhook.parse_retry_after(header) == seconds
+
+
+def test_a_retry_waits_for_the_longer_of_the_backoff_and_retry_after(broker, monkeypatch):
+    topic, client, _ = new_topic(broker, 1)
+    send(client, topic, 0, [b"1"])
+    waits, handlers, run = [], [], webhook.Retry.run
+
+    def run_without_waiting(retry):
+        retry._cancelled.wait = waits.append
+        run(retry)
+        handlers[0](0, None)
+
+    monkeypatch.setenv("no_proxy", "*")
+    monkeypatch.setattr(webhook.signal, "signal", lambda _, handler: handlers.append(handler))
+    monkeypatch.setattr(webhook.Retry, "run", run_without_waiting)
+    with receiving({b"1": [429, 503, 503, 500]}, retry_after=["70", "90", "1"]) as server:
+        webhook.main(broker.bootstrap_servers, topic, server.url)
+    assert (waits, accepted(server)) == ([70, 90, 2, 4], [b"1"])
 
 
 def test_a_rejected_notification_holds_up_only_its_own_partition(broker):
