@@ -16,8 +16,8 @@ from tests.support.stream.router import Router
 from tests.support.stream.routing import Record, draw_records
 from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.commit import task_output
-from tocsin.stream.commit.budget import SLOW
-from tocsin.stream.commit.record_writer import RecordWriter
+from tocsin.stream.commit.budget import SLOW, TransactionBudget
+from tocsin.stream.commit.record_writer import Overdue, RecordWriter
 from tocsin.stream.kafka import destinations
 from tocsin.stream.kafka.destinations import Demand
 from tocsin.stream.kafka.formats import rows
@@ -227,6 +227,44 @@ def test_a_task_commits_before_it_describes_a_further_destination(broker, steps,
         assert router.commit(to("a"), rows.boundary_row({0: 1}), to("a"), rows.boundary_row({0: 2}), to("b")) == {}
     assert steps == [1, "begin", "commit", 1, "begin", "commit"]
     assert (router.read("a"), router.read("b")) == ([sent, sent], [sent])
+
+
+def test_a_task_that_times_out_inside_an_event_measures_it_to_its_end(broker, monkeypatch):
+    router, sent = Router(broker.bootstrap_servers, "tasks"), Record(b"k", b"v", (), NOW)
+    router.create(a={})
+    value = msgspec.msgpack.encode((f"{router.prefix}a", None, router.original(sent, 0)))
+    records = rows.record_batch(Kind.FORWARDED, [sent.key], [value])
+    timeouts, record_timeout, write_batches = [], TransactionBudget.record_timeout, RecordWriter.write_batches
+
+    def time_out_once(writer, batches):
+        if not timeouts:
+            raise Overdue
+        return write_batches(writer, batches)
+
+    def noted(budget, size, events, *more):
+        timeouts.append((size, events))
+        record_timeout(budget, size, events, *more)
+
+    monkeypatch.setattr(task_output, "HELD_BYTES", 0)
+    monkeypatch.setattr(RecordWriter, "write_batches", time_out_once)
+    monkeypatch.setattr(TransactionBudget, "record_timeout", noted)
+    with router.start():
+        assert router.commit(records, records[:0], records, rows.boundary_row({0: 2}), records) == {}
+    assert timeouts == [(2 * records.nbytes, 2)]
+    assert router.read("a") == [sent] * 3
+
+
+def test_a_destination_is_blamed_for_a_record_that_the_producer_refuses_at_once(broker):
+    router, sent = Router(broker.bootstrap_servers), Record(b"k", bytes(3000), (), NOW)
+    router.create(a={})
+    name = f"{router.prefix}a"
+    producer = Producer({"bootstrap.servers": router.servers, "message.max.bytes": 2000})
+    with router.start():
+        writer = RecordWriter(router.settings, router.output.topics, producer)
+        writer.checks.prepare(Demand(frozenset([name])))
+        with pytest.raises(KafkaException):
+            writer.write([(Kind.FORWARDED, sent.key, msgspec.msgpack.encode((name, None, router.original(sent, 0))))])
+        assert "MSG_SIZE_TOO_LARGE" in writer.blame()[name]
 
 
 @pytest.mark.parametrize("route", MODES)
