@@ -13,7 +13,7 @@ new_enough='import sys; sys.exit(sys.version_info < (3, 11))'
 
 # Run each candidate, because a name on PATH may be a shim with no interpreter behind it.
 find_python() {
-    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.13 python3.12 python3.11 python3 python; fi
+    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.13 python3.12 python3.11 python3.14 python3 python; fi
     for candidate; do
         if "$candidate" -c "$new_enough" >/dev/null 2>&1; then
             command -v "$candidate"

@@ -58,14 +58,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: |
-            3.14
-            3.11
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v3 # installs the Python of each end
       - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: "17"
-      - name: Run the core tests with the lowest and the newest versions
+      - name: Run the tests with the lowest and the newest versions
         run: make version-ranges PYTHON=python3.11
 
   wheel:

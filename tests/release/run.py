@@ -63,7 +63,7 @@ CHECKS = (
     Check("bare-test", programs=("debootstrap", "unshare --mount true")),
     Check("compare"),
     Check("faults", arguments=FAULTS),
-    Check("version-ranges", programs=("python3.11 or micromamba", "python3.14 or micromamba")),
+    Check("version-ranges", programs=("micromamba",)),
     Check("upgrade-test", arguments=JOURNAL),
     Check("spark-versions"),
     Check("test-all", arguments=JOURNAL),

@@ -3,6 +3,8 @@
 Command: ``python -m tests.version_ranges.run [lowest | newest | exchange ...] [-- PYTEST OPTIONS]``;
 ``make version-ranges``.
 
+The newest end also runs all tests of codecs, values and limits, which depend most on Python and the libraries.
+
 Each end keeps its packages, its kernels and its index in ``build/ranges``. Its Python is taken from ``PATH``, or else
 installed from conda-forge with micromamba.
 """
@@ -22,13 +24,24 @@ from tests.support.environments import Environment, report
 from tocsin.schemas.errors import TocsinError
 
 LOWEST, NEWEST, EXCHANGE = "lowest", "newest", "exchange"
-PYTHONS = {LOWEST: "3.11", NEWEST: "3.14"}
-"""PyStemmer has no wheel for a later Python."""
+PYTHONS = {LOWEST: "3.11.4", NEWEST: "3.14"}
+"""3.11.4 is the last Python with the fault of ``tests/test_patterns.py``. PyStemmer has no wheel for 3.15."""
+
+BEYOND_CORE = (
+    "tests/schemas/codecs/test_*.py",
+    "tests/schemas/validation/test_*.py",
+    "tests/limits/test_*.py",
+    "tests/index/events/decoding/test_*.py",
+    "tests/index/api/test_column_types.py",
+    "tests/index/api/test_invalid_text.py",
+    "tests/index/api/test_python_inputs.py",
+    "tests/stream/apps/dataframes/test_value_table.py",
+)
 
 FOLDER = ROOT / "build" / "ranges"
 
 EXTRAS = ("demo", "feeds", "protobuf", "serve", "sigma-windows", "stem")
-TOOLS = ("hypothesis", "psutil", "pytest", "pytest-xdist", "setuptools", "trustme")
+TOOLS = ("hypothesis", "polars", "psutil", "pytest", "pytest-xdist", "setuptools", "trustme")
 
 RAISED_FLOORS = {"pyyaml>=6.0.2": "pyyaml>=6.0.3"}
 """pySigma requires more than Tocsin does."""
@@ -42,14 +55,21 @@ def floors() -> list[str]:
     return [one.partition(",<")[0].replace(">=", "==") for one in bounded]
 
 
+def has_version(python: str | Path, version: str) -> bool:
+    """Run the interpreter, because a name on ``PATH`` may be a shim with none behind it."""
+    if shutil.which(python) is None:
+        return False
+    answer = subprocess.run([python, "-V"], capture_output=True, text=True, check=False).stdout
+    return f"{answer.strip()}.".startswith(f"Python {version}.")
+
+
 def find_python(version: str) -> str | Path:
-    """Run the candidate, because a name on ``PATH`` may be a shim with no interpreter behind it."""
-    found, own = shutil.which(f"python{version}"), FOLDER / f"python{version}"
-    if found is not None and subprocess.run([found, "-V"], capture_output=True, check=False).returncode == 0:
-        return found
+    name, own = "python" + ".".join(version.split(".")[:2]), FOLDER / f"python{version}"
+    if has_version(name, version):
+        return name
     if not own.exists():
         if shutil.which("micromamba") is None:
-            raise TocsinError(f"python{version} is not on PATH; install it, or install micromamba")
+            raise TocsinError(f"Python {version} is not on PATH; install it, or install micromamba")
         channel = ("--override-channels", "--channel", "conda-forge")
         subprocess.run(["micromamba", "create", "-yq", "--prefix", own, *channel, f"python={version}"], check=True)
     return own / "bin" / "python"
@@ -60,10 +80,17 @@ def environment_of(end: str) -> Environment:
     return Environment(FOLDER / end / "venv", NUMBA_CACHE_DIR=str(FOLDER / end / "kernels"), TOCSIN_COMPILE="inline")
 
 
-def passes_core_tests(end: str, options: list[str]) -> bool:
+def choose_paths(end: str, options: list[str]) -> list[str]:
+    """Return pytest's paths, unless the options have some. A named file runs all its tests but the exhaustive ones."""
+    if end == LOWEST or any(option.startswith("tests") for option in options):
+        return []
+    return ["tests", *sorted(str(file) for pattern in BEYOND_CORE for file in ROOT.glob(pattern))]
+
+
+def passes_tests(end: str, options: list[str]) -> bool:
     """Install one end, compile its kernels, write its index, and run the tests."""
     environment, index = environment_of(end), FOLDER / end / "index"
-    if not environment.python.exists():
+    if not has_version(environment.python, PYTHONS[end]):
         environment.create(find_python(PYTHONS[end]))
     pins = floors() if end == LOWEST else []
     environment.install("--upgrade", "--editable", f".[{','.join(EXTRAS)}]", *TOOLS, *pins)
@@ -71,7 +98,9 @@ def passes_core_tests(end: str, options: list[str]) -> bool:
     return (
         environment.succeeds("-m", "tocsin.stream.apps.cli.main", "compile")
         and environment.succeeds("-m", "tests.version_ranges.exchange", index)
-        and environment.succeeds("-m", "pytest", "--tier", "core", "--examples", "20", *options)
+        and environment.succeeds(
+            "-m", "pytest", "--tier", "core", "--examples", "20", *choose_paths(end, options), *options
+        )
     )
 
 
@@ -92,7 +121,7 @@ def main() -> int:
         cli.error(f"unknown step {min(unknown)!r}; choose from {', '.join(steps)}")
     results = {}
     for end in filter(chosen.__contains__, PYTHONS):
-        results[f"the core tests with the {end} versions, on Python {PYTHONS[end]}"] = passes_core_tests(end, options)
+        results[f"the tests with the {end} versions, on Python {PYTHONS[end]}"] = passes_tests(end, options)
     if EXCHANGE in chosen:
         for reader, writer in ((LOWEST, NEWEST), (NEWEST, LOWEST)):
             results[f"the {reader} versions open an index of the {writer}"] = opens_index(reader, writer)

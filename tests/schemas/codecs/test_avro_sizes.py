@@ -3,6 +3,7 @@
 import json
 from io import BytesIO
 
+import fastavro
 import pytest
 
 from tests.support.schemas.avro_records import body, record_of, rejection_of
@@ -13,11 +14,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions import structure
 
 NOTHING = record_of(("none", "null"), name="Nothing")
-WITHOUT_BYTES = {
-    "null": "null",
-    "fixed": {"type": "fixed", "name": "Empty", "size": 0},
-    "record": record_of(("a", NOTHING), ("b", "Nothing"), name="Pair"),
-}
+WITHOUT_BYTES = {"null": "null", "record": record_of(("a", NOTHING), ("b", "Nothing"), name="Pair")}
 
 
 def holder_of(items, *fields):
@@ -34,17 +31,29 @@ def test_a_few_items_without_bytes_are_read(kind):
     ("schema", "end"),
     [
         (holder_of("null"), b"\0"),
-        (holder_of(WITHOUT_BYTES["fixed"]), b"\0"),
         (
             record_of(("first", record_of(name="Empty")), ("items", ["null", {"type": "array", "items": "Empty"}])),
             b"\0",
         ),
         (holder_of("null", ("next", ["null", "R"])), b"\0\0"),
     ],
-    ids=["null", "fixed", "named-record", "recursive"],
+    ids=["null", "named-record", "recursive"],
 )
 def test_an_array_cannot_claim_any_number_of_items(schema, end):
     assert rejection_of(AvroEventDecoder(schema).decode, b"\2" + body("long", 200_000) + end)[0] == "event.avro"
+
+
+def test_a_fixed_of_size_0_is_an_item_without_bytes_unless_fastavro_refuses_it():
+    schema = holder_of({"type": "fixed", "name": "Empty", "size": 0})
+    try:
+        fastavro.parse_schema(schema)
+    except fastavro.schema.SchemaParseException:  # as in 1.16
+        with pytest.raises(TocsinError, match="invalid Avro schema: fixed size must be a positive integer"):
+            AvroEventDecoder(schema)
+    else:
+        decode = AvroEventDecoder(schema, adds_types=True).decode
+        assert len(json.loads(encode_record(decode(b"\2\6\0")))["items"]) == 3
+        assert rejection_of(decode, b"\2" + body("long", 200_000) + b"\0")[0] == "event.avro"
 
 
 def doubled(levels):
