@@ -218,11 +218,9 @@ def _headline_library(figures: Figures) -> str:
         own, *peers = figures.library[name]
         peer = min(peers, key=lambda one: median(best_times(one)))
         ratios = [_format_speed(own.microseconds[call], best_times(peer)) for call in ("many", "single")]
-        times = [format_median(own.microseconds[call]) for call in ("many", "single")]
         load = _format_speed(own.load_seconds, peer.load_seconds)
-        lines.append([describe_workload(own), peer.contender, *ratios, load, *times])
-    header = ["Rules and events", "Fastest peer", "Large blocks", "One event", "Loading"]
-    return format_figures([*header, "µs per event, blocks", "µs, one event"], lines, labels=2)
+        lines.append([describe_workload(own), peer.contender, *ratios, load])
+    return format_figures(["Rules and events", "Peer", "Large blocks", "One event", "Loading"], lines, labels=2)
 
 
 def _headline_job(figures: Figures) -> str:
