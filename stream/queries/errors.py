@@ -18,11 +18,20 @@ if TYPE_CHECKING:
 
 FREE_SPACE = "free some space for job.index_dir and job.checkpoint_dir, and restart the job"
 
+OUT_OF_MEMORY = 52
+"""Spark's exit code after an OutOfMemoryError in a task."""
+
+MORE_HEAP = (
+    "raise spark.driver.memory in [spark], or spark.executor.memory on a cluster; for large events, you can also lower "
+    "max.poll.records in [kafka.java]"
+)
+
 UNRESOLVED = "No resolvable bootstrap urls"
 """Keeps a Java client from being created, but may pass: a container's name resolves only while it runs."""
 
 REMEDIES = dict.fromkeys(("No space left on device", "Disk quota exceeded", "File too large"), FREE_SPACE) | {
-    UNRESOLVED: "check that the brokers run, and that their names resolve"
+    UNRESOLVED: "check that the brokers run, and that their names resolve",
+    "Java heap space": MORE_HEAP,
 }
 """Remedies, keyed by text in the error. That of the operating system appears in both Python's and Java's messages."""
 
@@ -100,6 +109,8 @@ def jvm_error(code: int, printed: Path | str) -> TocsinError:
     """Return the error for an exit of Spark's JVM; ``printed`` tells where its output is."""
     how = f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"
     memory = ", possibly because the system ran out of memory" if code == -signal.SIGKILL else ""
+    if code == OUT_OF_MEMORY:
+        memory = f", because its heap was full; {MORE_HEAP}"
     return TocsinError(f"Spark's JVM {how}{memory}; see {printed}, then restart the job")
 
 

@@ -30,6 +30,7 @@ from tocsin.stream.spark.cluster import cluster_settings, send_kernels
 from tocsin.stream.spark.connector import has_jvm, missing_jars
 from tocsin.stream.spark.environment import PYTHON_SETTING, is_local, is_submitted, spark_environment
 from tocsin.stream.spark.gateway import launch
+from tocsin.stream.spark.heap import default_heap
 from tocsin.stream.spark.running_session import JobSession, configure_session, open_session
 from tocsin.stream.spark.scratch import create_scratch, socket_folder
 from tocsin.stream.spark.splitting import FETCH_CACHE
@@ -253,14 +254,14 @@ def spark_settings(
     ``chosen`` has the names of the settings that the user has made.
     """
     job = settings.job
-    local = is_local(settings.spark.get("spark.master", job.master))
+    master = settings.spark.get("spark.master", job.master)
+    local = is_local(master)
     return {
         "spark.master": _master(job.master),
         "spark.app.name": job.name,
         # Pre-resolved jars: spark.jars.packages would resolve them again at every start.
         JARS: ",".join(jar.absolute().as_uri() for jar in jars),
-        # In local mode the driver is the executor too; the index lives in the page cache, not in this heap.
-        DRIVER_MEMORY: "1g",
+        DRIVER_MEMORY: default_heap(master),
         JAVA_OPTIONS: " ".join(map(quote_option, _java_options(job.log_format, scratch))),
         **_socket_settings(socket_folder(scratch if local else None)),
         # Workers fork from a process that has imported the matcher and compiled its kernels.

@@ -28,6 +28,7 @@ from numba.core.registry import cpu_target
 
 from tocsin.index.primitives.jit.cache import KernelBusy, KernelCache, claim_file
 from tocsin.index.primitives.jit.folders import cache_folders
+from tocsin.index.primitives.jit.host import available_cores, available_memory
 from tocsin.index.primitives.jit.marker import first_stage_of, mark, state_file
 
 Step = Callable[[], object]
@@ -69,26 +70,10 @@ def main(module: str, engine: str, lock: str) -> None:
 
 def count_workers() -> int:
     """Return the number of cores, or fewer if a container's limits on CPU or memory call for that."""
-    limits = [MAX_WORKERS, len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1]
-    with suppress(OSError, ValueError):  # "max" is no limit
-        quota, period = map(int, Path("/sys/fs/cgroup/cpu.max").read_text().split())
-        limits.append(-(-quota // period))
-    limits += [size // _WORKER_BYTES - 1 for size in _memory_limits()]
+    limits = [MAX_WORKERS, available_cores(), available_memory() // _WORKER_BYTES - 1]
     if any(name.startswith("PYTHON_WORKER_FACTORY_") for name in os.environ):
         limits.append(1)  # a Spark executor has only a share of its host, and YARN enforces that without cgroups
     return max(1, min(limits))
-
-
-def _memory_limits() -> Iterator[int]:
-    """Yield the machine's memory, and the limits of this process's control groups and their parents, in bytes."""
-    yield os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    with suppress(OSError):
-        for line in Path("/proc/self/cgroup").read_text().splitlines():
-            _, controllers, group = line.split(":", 2)
-            name = "memory.limit_in_bytes" if controllers else "memory.max"  # versions 1 and 2
-            for path in (inner := Path(group.lstrip("/")), *inner.parents):
-                with suppress(OSError, ValueError):
-                    yield int(Path("/sys/fs/cgroup", controllers, path, name).read_text())
 
 
 class _Workers:

@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tocsin.stream.queries.errors import login_failure, query_error
+from tocsin.stream.queries.errors import MORE_HEAP, login_failure, query_error
+
+FULL_HEAP = "OutOfMemoryError: Java heap space"
 
 
 def test_full_disk_gives_one_line_with_a_remedy_and_logs_the_details(
@@ -57,7 +59,7 @@ Current State: ACTIVE
     ("error", "expected"),
     [
         (LOST, "SparkException: Python worker exited unexpectedly (crashed)"),
-        (LOST + "Caused by: java.lang.OutOfMemoryError: Java heap space\n", "OutOfMemoryError: Java heap space"),
+        (LOST + f"Caused by: java.lang.{FULL_HEAP}\n", f"{FULL_HEAP}; {MORE_HEAP}"),
         (ABORTED, "SparkException: Python worker exited unexpectedly (crashed)"),
         (RAISED, "ValueError: a segment"),
         (f"x\n: org.apache.spark.api.python.PythonException: {RAISED}\n\tat Executor.run", "ValueError: a segment"),
