@@ -84,12 +84,14 @@ class MatchPasses:
                 raise
             # Pieces need more readers, and perhaps a disk and a route between the executors. The job can do without.
             self.query.progress.sleep(0)  # raises if a stop has ended the pass
-            self.query.say(
-                f"warning: a split micro-batch has failed ({root_cause(error)}); repeating it with a task for each "
-                "partition, and splitting none for an hour; if this recurs, set job.split_partitions = false"
-            )
+            self.query.say(f"warning: a split micro-batch has failed ({root_cause(error)}); repeating it whole")
             self.splitter.pause()
             yield from replace(self, frame=self._read_whole(), pieces=0)._run(planner, finish)
+            # Only now is splitting the likely cause. A loss to retention, for example, fails the whole pass too.
+            self.query.say(
+                "warning: the whole micro-batch has succeeded, so none is split for an hour; if this recurs, set "
+                "job.split_partitions = false"
+            )
 
     def _read_whole(self) -> DataFrame:
         start = batch_start_offsets(self.query.checkpoint, self.batch, self.task.topic)

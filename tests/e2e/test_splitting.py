@@ -212,6 +212,7 @@ def test_a_backlog_is_split_by_itself_until_that_fails(broker, spark, tmp_path, 
         publisher.send(10)
         publisher.check()
         assert job.process.log.read_text().count("a split micro-batch has failed") == 1
+        wait_for(lambda: "set job.split_partitions = false" in job.process.log.read_text(), PATIENCE)
         metrics = samples(get(f"{read_holder(job.folder / 'index').endpoint}/metrics")[1])
         assert metrics["tocsin_core_busy_seconds_total", frozenset()] > 0
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -52,6 +53,7 @@ class RangeSplitter:
         self._poll_records = POLL_RECORDS
         self._record_bytes = 1.0
         self._paused_until = 0.0
+        self._warm_executors: set[tuple[str, int]] = set()
 
     @property
     def is_attached(self) -> bool:
@@ -90,10 +92,13 @@ class RangeSplitter:
 
     def _choose(self, load: BatchLoad, limit: int, event_bytes: float) -> int | None:
         self._record_bytes = max(1.0, SIZE_MEMORY * self._record_bytes, *(task.record_bytes for task in load.tasks))
+        # An executor's first read loads the Kafka client and connects it, which says nothing about the brokers.
+        warm = replace(load, tasks=[task for task in load.tasks if (task.host, task.daemon) in self._warm_executors])
+        self._warm_executors.update((task.host, task.daemon) for task in load.tasks)
         if not load.is_backlog:
             return None
-        if load.excess_reading:
-            self.pause(min(PAUSE_FACTOR * load.excess_reading, MAX_PAUSE_SECONDS))
+        if warm.excess_reading:
+            self.pause(min(PAUSE_FACTOR * warm.excess_reading, MAX_PAUSE_SECONDS))
             return None
         if time.monotonic() < self._paused_until or limit * event_bytes > MAX_SHUFFLE_BYTES * load.cores:
             return None

@@ -94,7 +94,17 @@ def test_the_polls_of_the_pieces_must_fit_the_heap_even_some_time_after_large_re
 
 
 def test_the_waits_of_quiet_partitions_do_not_keep_a_hot_one_whole():
-    assert splits_after(RangeSplitter(), sizes=[30_000, *[20] * 63], reading=0.04)
+    splitter = RangeSplitter()
+    assert all(splits_after(splitter, sizes=[30_000, *[20] * 63], reading=0.04) for _ in range(2))
+
+
+def test_the_cold_first_read_of_an_executor_starts_no_pause(clock):
+    splitter = RangeSplitter()
+    assert splits_after(splitter, reading=5.0)
+    assert splits_after(splitter)
+    with_new_executor = load_of([30_000], piece_size=15_000)
+    with_new_executor.tasks[1] = TaskReport("another", 0, 0, 0, 15_000, 5.0, 0.9)
+    assert splitter._choose(with_new_executor, 30_000, 0) is not None
 
 
 def test_only_a_backlog_whose_output_fits_on_a_disk_is_split():
@@ -106,6 +116,7 @@ def test_only_a_backlog_whose_output_fits_on_a_disk_is_split():
 @pytest.mark.parametrize(("reading", "pause"), [(3.8, 20), (1_000, 300)])
 def test_a_wait_for_the_brokers_pauses_splitting(clock, reading, pause):
     splitter = RangeSplitter()
+    assert splits_after(splitter)
     assert not splits_after(splitter, reading=reading)
     clock.now += pause - 1
     assert not splits_after(splitter)

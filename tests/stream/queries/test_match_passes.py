@@ -1,0 +1,33 @@
+"""A failed split pass is repeated whole, and splitting is blamed only if that succeeds."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from tocsin.stream.commit.progress import IndexProgress
+from tocsin.stream.queries.match_passes import MatchPasses
+
+
+def run(log, whole_fails):
+    class Passes(MatchPasses):
+        def _read_whole(self):
+            return None
+
+        def _plan(self, planner, finish, frame):
+            if self.pieces or whole_fails:
+                raise RuntimeError("Some data may have been lost")
+            return SimpleNamespace(toArrow=lambda: SimpleNamespace(to_batches=list))
+
+    query = SimpleNamespace(progress=IndexProgress(0, {}), say=log.append)
+    return list(Passes(query, None, 0, {}, None, pieces=2).each(print))
+
+
+def test_a_loss_to_retention_gets_no_advice_on_splitting():
+    with pytest.raises(RuntimeError, match="may have been lost"):
+        run(log := [], whole_fails=True)
+    assert ["split_partitions" in line for line in log] == [False]
+
+
+def test_the_advice_follows_a_whole_pass_that_succeeds():
+    assert run(log := [], whole_fails=False) == [[]]
+    assert ["split_partitions" in line for line in log] == [False, True]
