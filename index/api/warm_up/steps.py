@@ -49,10 +49,15 @@ from tocsin.index.engines.block.translation.side_indexes.comparisons import cont
 from tocsin.index.engines.block.translation.translator import FEW_MEMBERS, MANY_TRUTHS
 from tocsin.index.engines.keywords.engine import KEYWORD_ENGINES
 from tocsin.index.engines.registry import engine_named
+from tocsin.index.events.decoding.avro_program import compile_schema
 from tocsin.index.events.decoding.block_builder import BlockBuilder
 from tocsin.index.events.decoding.scanners import avro_scanner
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.observed.collector import StatisticsCollector
+from tocsin.index.events.transcoding.body_writer import BodyWriter
+from tocsin.index.events.transcoding.protobuf_avro import to_avro
+from tocsin.index.events.transcoding.protobuf_wire import ProtobufProgram
+from tocsin.index.events.transcoding.standard_json import find_standard
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.text.transforms import reverse
 from tocsin.index.search.merging import merged_order
@@ -65,6 +70,7 @@ from tocsin.index.updates.loading.loader import MIN_ROWS, Loader
 from tocsin.index.updates.loading.tables import join_tables
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder, encode_event_avro
+from tocsin.schemas.codecs.avro_schemas import generic_event
 from tocsin.schemas.codecs.json_codec import decode_event, decode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Expression, In, Range
@@ -102,8 +108,8 @@ def steps(engine: str) -> list[Callable[[], None]]:
     """
     if engine == DEMO:
         return [partial(_at_width, DEMO_WORDS, step) for step in _job_steps("block", [DEMO_WORDS])]
-    # The demo's job reads no Avro, and compares no long fields.
-    unused_by_demo: list[Callable[[], None]] = [_scan_avro]
+    # The demo's job reads no Avro or Protobuf, and compares no long fields.
+    unused_by_demo: list[Callable[[], None]] = [_scan_avro, _write_body, _rewrite_protobuf]
     unused_by_demo += [_compare_long_fields] if engine == "block" else []
     return _job_steps(engine, DEFAULT_WIDTHS) + unused_by_demo
 
@@ -142,6 +148,7 @@ def _with_index(step: Callable[..., None], *arguments: str) -> None:
 def _scan() -> None:
     """Decode events against an empty index, so that no other kernel has to be compiled first."""
     _match(Snapshot(0, (), {}), EVENTS, 0)
+    find_standard(ByteRows.of(EVENTS), np.arange(1))
 
 
 def _scan_avro() -> None:
@@ -149,6 +156,19 @@ def _scan_avro() -> None:
     assert scanner is not None
     values = ByteRows.of([encode_event_avro(Event({"a": ("x",)}))])
     BlockBuilder(values, Projection(frozenset("a")), DEFAULT_LIMITS).scan(scanner, np.arange(1))
+
+
+def _write_body() -> None:
+    schema = generic_event()
+    values = ByteRows.of([encode_event_avro(Event({"a": ("x",)}))])
+    list(BodyWriter(*compile_schema(schema.schema, schema.named)).write(values, np.arange(1), 0))
+
+
+def _rewrite_protobuf() -> None:
+    """Rewrite a message without fields, which needs no extra."""
+    no_fields = np.zeros(0, np.int64)
+    program = ProtobufProgram(np.zeros((1, 3), np.int64), no_fields.reshape(0, 4), no_fields, no_fields)
+    to_avro(program, ByteRows.of([b""]), np.arange(1), 0)
 
 
 def _search_rows() -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -12,15 +13,22 @@ from fastavro.read import LOGICAL_READERS
 from tocsin.index.primitives.columns.byte_access import PADDING
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle
+from tocsin.schemas.functions.structure import DecimalRecord
 
-NULL, BOOLEAN, LONG, FLOAT, DOUBLE, STRING, BYTES, FIXED, ENUM, UNION, UNSUPPORTED, RECORD, ARRAY, MAP = range(14)
-"""The kinds of types. Containers come last."""
+NULL, UNSET, BOOLEAN, LONG, FLOAT, DOUBLE, STRING, BYTES, FIXED, ENUM, UNION, UNSUPPORTED, RECORD, ARRAY, MAP = range(
+    15
+)
+"""The kinds of types. Containers come last. `UNSET` is the branch of a union that stands for no field at all."""
+
+UNSET_TYPE = "tocsin-unset"
+"""Its name in a schema that is derived from Protobuf. In a normalized Avro schema, a type's name has a dot."""
 
 KIND, FIRST, COUNT, CONVERTER, FULL_NAME = range(5)
 """The columns of `AvroProgram.types`."""
 
 _KINDS = {
     "null": NULL,
+    UNSET_TYPE: UNSET,
     "boolean": BOOLEAN,
     "int": LONG,
     "long": LONG,
@@ -38,6 +46,7 @@ _KINDS = {
 _UNDERLYING: dict[int, Callable[[bytes], Any]] = {
     LONG: lambda raw: int.from_bytes(raw, "little", signed=True),
     FLOAT: lambda raw: struct.unpack("<f", raw)[0],
+    DOUBLE: lambda raw: struct.unpack("<d", raw)[0],
     STRING: bytes.decode,
     BYTES: bytes,
     FIXED: bytes,
@@ -45,7 +54,19 @@ _UNDERLYING: dict[int, Callable[[bytes], Any]] = {
 }
 """By kind, how to read the bytes that the scanner hands to a converter. Only a decimal's record has one."""
 
-Converter = Callable[[bytes], Any]
+
+@dataclass(frozen=True, slots=True)
+class Converter:
+    """The conversion of a logical type, as a function of the bytes that a kernel has for a value."""
+
+    schema: dict[str, Any]
+    underlying: Callable[[bytes], Any]
+    convert: Callable[..., Any]
+
+    def __call__(self, raw: bytes) -> Any:
+        """Return the value. Of a decimal's record, that is only the number, since the scanner reads its fields."""
+        value = self.convert(self.underlying(raw), self.schema, None)
+        return value[0] if type(value) is DecimalRecord else value
 
 
 @bundle
@@ -57,7 +78,7 @@ class AvroProgram(NamedTuple):
     types
         int64 [types, 5]: the kind; the first child; the number of children, or the size of a fixed; the index of the
         converter or -1; and the index of the text for ``$type`` or -1. Children are the fields, branches, symbols or
-        the item type.
+        the item type. Type 0 has such a text, though empty for a union, exactly if the program adds type names.
     child_type
         int64 [children].
     text, offsets
@@ -74,7 +95,12 @@ class AvroProgram(NamedTuple):
         return all(np.array_equal(getattr(self, name), getattr(other, name)) for name in self._fields)
 
 
-def compile_schema(schema: Any, named: dict[str, Any], adds_types: bool = False) -> tuple[AvroProgram, list[Converter]]:
+def compile_schema(
+    schema: Any,
+    named: dict[str, Any],
+    adds_types: bool = False,
+    conversions: Mapping[str, Callable[..., Any]] = LOGICAL_READERS,
+) -> tuple[AvroProgram, list[Converter]]:
     """Compile a schema that fastavro has parsed, given its named types. Also return its logical types' converters.
 
     With ``adds_types``, the program writes the attributes of `tocsin.schemas.functions.record_types`.
@@ -90,19 +116,19 @@ def compile_schema(schema: Any, named: dict[str, Any], adds_types: bool = False)
         kind = UNION if isinstance(found, list) else _KINDS.get(str(found["type"]), UNSUPPORTED)
         converter = -1
         if kind != UNION and "logicalType" in found:
-            convert = LOGICAL_READERS.get(f"{found['type']}-{found['logicalType']}")
+            convert = conversions.get(f"{found['type']}-{found['logicalType']}")
             if convert is None or kind not in _UNDERLYING or found["logicalType"].endswith("duration"):
                 kind = UNSUPPORTED  # a duration becomes an object
             else:
                 converter = len(converters)
-                converters.append(_converter(convert, _UNDERLYING[kind], found))
+                converters.append(Converter(found, _UNDERLYING[kind], convert))
         elif kind in (FLOAT, BYTES, FIXED):
             kind = UNSUPPORTED  # the schema was parsed without conversions
         children = _children(kind, found)
         name = -1
-        if adds_types and kind != UNION and "name" in found:
+        if adds_types and (not types if kind == UNION else "name" in found):
             name = len(texts)
-            texts.append(found["name"].removeprefix(".").encode())
+            texts.append(b"" if kind == UNION else found["name"].removeprefix(".").encode())
             child_types.append(0)  # unused, but children and texts share their indexes
         types.append((kind, len(texts), found["size"] if kind == FIXED else len(children), converter, name))
         for text, child in children:
@@ -126,9 +152,3 @@ def _children(kind: int, schema: Any) -> list[tuple[str, Any]]:
     if kind in (ARRAY, MAP):
         return [("", schema["items" if kind == ARRAY else "values"])]
     return []
-
-
-def _converter(convert: Callable[..., Any], underlying: Callable[[bytes], Any], schema: Any) -> Converter:
-    if schema["type"] == "record":  # the scanner reads the fields itself, and needs only the number
-        return lambda raw: convert(underlying(raw), schema, None)[0]
-    return lambda raw: convert(underlying(raw), schema, None)

@@ -23,6 +23,7 @@ from tocsin.index.events.decoding.avro_program import (
     RECORD,
     STRING,
     UNION,
+    UNSET,
 )
 from tocsin.index.events.decoding.avro_readers import (
     read_block_count,
@@ -140,7 +141,7 @@ def _read_fields(program, scan, type_, size):  # type: ignore[no-untyped-def]
             return IRREGULAR
         elif kind == NULL:
             add_node(scan, name, nodes.NULL)
-        else:
+        elif kind != UNSET:
             converter = types[type_, CONVERTER]
             at, to = _read_scalar(program, scan, at, size, type_)
             if at < 0:

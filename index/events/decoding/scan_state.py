@@ -116,13 +116,18 @@ def begin_scan(scan, offsets, rows):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def begin_record(scan, record, data, start, size):  # type: ignore[no-untyped-def]
-    """Copy ``size`` bytes of ``data`` to ``scan.text``."""
-    text = scan.text
+def copy_padded(data: UInt8s, start: int, size: int, text: UInt8s) -> None:
+    """Copy ``size`` bytes of ``data`` to ``text``, followed by `PADDING` zeros."""
     for i in range(size):
         text[i] = data[start + i]
     for i in range(PADDING):
         text[size + i] = 0
+
+
+@inlined
+def begin_record(scan, record, data, start, size):  # type: ignore[no-untyped-def]
+    """Copy ``size`` bytes of ``data`` to ``scan.text``."""
+    copy_padded(data, start, size, scan.text)
     scan.top[record] = 0
 
 

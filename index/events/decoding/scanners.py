@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import lru_cache, partial
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
@@ -16,6 +16,7 @@ from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
 
 if TYPE_CHECKING:
+    from tocsin.index.events.decoding.avro_program import AvroProgram, Converter
     from tocsin.schemas.codecs.avro_schemas import AvroReader
 
 _GROWTH = 4
@@ -82,14 +83,12 @@ class Scanner(NamedTuple):
 JSON_SCANNER = Scanner(scan_json, [msgspec.json.Decoder().decode], max_depth=200)
 
 
-@lru_cache(256)
 def avro_scanner(reader: AvroReader, adds_types: bool = False) -> Scanner | None:
     """Return the scanner for a reader's schema, or None if its records are left to the reference decoder.
 
     With ``adds_types``, it writes the attributes of `tocsin.schemas.functions.record_types`.
     """
-    from tocsin.index.events.decoding.avro_program import KIND, MAP, RECORD, compile_schema
-    from tocsin.index.events.decoding.avro_scanner import scan_avro
+    from tocsin.index.events.decoding.avro_program import ARRAY, COUNT, FIRST, KIND, MAP, RECORD, UNION, compile_schema
     from tocsin.schemas.codecs.avro_schemas import generic_event
 
     generic = generic_event()
@@ -100,6 +99,15 @@ def avro_scanner(reader: AvroReader, adds_types: bool = False) -> Scanner | None
         return None
     if is_generic and not program.equals(compile_schema(generic.schema, generic.named)[0]):
         return None
-    if program.types[0, KIND] not in ((RECORD,) if adds_types else (RECORD, MAP)):
+    kind, first, count = program.types[0, [KIND, FIRST, COUNT]]
+    kinds = set(program.types[program.child_type[first : first + count], KIND]) if kind == UNION else {kind}
+    if ARRAY in kinds or kinds.isdisjoint((RECORD, MAP)) or (adds_types and MAP in kinds):
         return None
+    return program_scanner(program, converters, is_generic)
+
+
+def program_scanner(program: AvroProgram, converters: Sequence[Converter], is_generic: bool = False) -> Scanner:
+    """Return the scanner for a compiled schema."""
+    from tocsin.index.events.decoding.avro_scanner import scan_avro
+
     return Scanner(partial(scan_avro, program, is_generic), converters, max_depth=64)

@@ -27,7 +27,7 @@ from tocsin.schemas.codecs.flatten import flatten_event
 from tocsin.schemas.codecs.json_event import record_too_large
 from tocsin.schemas.codecs.protobuf.messages import exact_fields, message_fields
 from tocsin.schemas.codecs.registry.framing import split_frame
-from tocsin.schemas.codecs.registry.lookup import Registry, SchemaCache
+from tocsin.schemas.codecs.registry.lookup import Registry, SchemaCache, SchemaId
 from tocsin.schemas.codecs.type_names import flatten_typed
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
@@ -71,7 +71,19 @@ class ProtobufEventDecoder:
             raise record_too_large(len(value), limits)
         if not value and schema_header is None:
             raise ValidationError("event.empty", "the event is empty; expected a Protobuf message")
-        schema_id, rest = split_frame(value, "event", schema_header)
+        message = self._parse(value, schema_header)
+        fields, name = message_fields(message), message.DESCRIPTOR.full_name
+        attributes, document = (
+            flatten_typed(fields, name, False, limits) if self._adds_types else flatten_event(fields, limits)
+        )
+        return Event(attributes, time=event_time(time), source=BinarySource(document, partial(exact_fields, message)))
+
+    def read_exactly(self, value: bytes, schema_header: bytes | None = None) -> Any:
+        """Return the fields of a valid event, with the forms of `tocsin.schemas.codecs.event_bodies`."""
+        return exact_fields(self._parse(value, schema_header))
+
+    def find_message(self, schema_id: SchemaId, rest: bytes) -> tuple[Any, int]:
+        """Return the class that the indexes at the start of ``rest`` name, and their length; raises like `decode`."""
         classes = self._schemas.get(schema_id)
         stream = BytesIO(rest)
         message_class = classes.get(_read_indexes(stream))
@@ -85,15 +97,15 @@ class ProtobufEventDecoder:
             )
         if message_class is None:
             raise _malformed(f"the indexes after its schema id name no message of schema {schema_id}")
+        return message_class, stream.tell()
+
+    def _parse(self, value: bytes, schema_header: bytes | None) -> Any:
+        schema_id, rest = split_frame(value, "event", schema_header)
+        message_class, index_bytes = self.find_message(schema_id, rest)
         try:
-            message = message_class.FromString(stream.read())
+            return message_class.FromString(rest[index_bytes:])
         except DecodeError:
             raise _malformed(f"it is not a valid {message_class.DESCRIPTOR.full_name}") from None
-        fields, name = message_fields(message), message.DESCRIPTOR.full_name
-        attributes, document = (
-            flatten_typed(fields, name, False, limits) if self._adds_types else flatten_event(fields, limits)
-        )
-        return Event(attributes, time=event_time(time), source=BinarySource(document, partial(exact_fields, message)))
 
 
 def _is_message(body: bytes, classes: MessageClasses) -> bool:

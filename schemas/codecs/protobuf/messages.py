@@ -25,7 +25,7 @@ from tocsin.schemas.codecs.scalars import (
 _HAS_IS_REPEATED = hasattr(FieldDescriptor, "is_repeated")
 _NANOS = 10**9
 _WRAPPERS = ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
-_HOLDERS = frozenset(
+HOLDERS = frozenset(
     f"google.protobuf.{name}" for name in ("Struct", "ListValue", "Value", *(f"{kind}Value" for kind in _WRAPPERS))
 )
 """The messages that stand for their only field."""
@@ -42,12 +42,12 @@ class _Forms(NamedTuple):
 
 def message_fields(message: Any) -> dict[str, Any]:
     """Return a message's fields by name. A field that cannot be unset has its default value, such as 0."""
-    return _fields(message, _ATTRIBUTES)
+    return _fields(message, ATTRIBUTE_FORMS)
 
 
 def exact_fields(message: Any) -> dict[str, Any]:
     """Like `message_fields`, with the values of `tocsin.schemas.codecs.event_bodies`."""
-    return _fields(message, _EXACT)
+    return _fields(message, EXACT_FORMS)
 
 
 def _fields(message: Any, forms: _Forms) -> dict[str, Any]:
@@ -59,7 +59,7 @@ def _fields(message: Any, forms: _Forms) -> dict[str, Any]:
 
 
 def _field_value(field: Any, value: Any, forms: _Forms) -> Any:
-    if not _is_repeated(field):
+    if not is_repeated(field):
         return _single_value(field, value, forms)
     if field.message_type is not None and field.message_type.GetOptions().map_entry:
         of_values = field.message_type.fields_by_name["value"]
@@ -68,7 +68,7 @@ def _field_value(field: Any, value: Any, forms: _Forms) -> Any:
     return [_single_value(field, element, forms) for element in value]
 
 
-def _is_repeated(field: Any) -> bool:
+def is_repeated(field: Any) -> bool:
     """Protobuf 5 has only ``label``, and protobuf 7 only ``is_repeated``."""
     return bool(field.is_repeated if _HAS_IS_REPEATED else field.label == FieldDescriptor.LABEL_REPEATED)
 
@@ -96,7 +96,7 @@ def _message_value(name: str, message: Any, forms: _Forms) -> Any:
     if name.endswith(VARIABLE_DECIMAL) and _is_variable_decimal(message):
         return forms.of_variable_decimal(message)
     fields = _fields(message, forms)
-    return next(iter(fields.values()), None) if name in _HOLDERS else fields
+    return next(iter(fields.values()), None) if name in HOLDERS else fields
 
 
 def _is_variable_decimal(message: Any) -> bool:
@@ -112,7 +112,7 @@ def _exact_timestamp(time: Any) -> Any:
     return timestamp_value(nanos, 9) if is_in_time_range(nanos := _nanos(time), 9) else scaled_number(nanos, 9)
 
 
-_ATTRIBUTES = _Forms(
+ATTRIBUTE_FORMS = _Forms(
     float,
     bytes_value,
     lambda decimal: decimal_record(decimal.value, decimal.scale, message_fields(decimal)),
@@ -122,7 +122,7 @@ _ATTRIBUTES = _Forms(
         "confluent.type.Decimal": lambda decimal: decimal_value(decimal.value, decimal.scale),
     },
 )
-_EXACT = _Forms(
+EXACT_FORMS = _Forms(
     exact_float,
     exact_bytes,
     lambda decimal: exact_decimal(decimal.value, decimal.scale),

@@ -136,7 +136,11 @@ def test_avro_blocks_with_sizes_and_items_without_bytes():
 def test_other_avro_schemas_are_left_to_the_reference():
     duration = {"type": "fixed", "name": "D", "size": 12, "logicalType": "duration"}
     assert compare(*avro_format(AvroEventDecoder(record_of(["null", duration]))), [b"\0", b"\2" + bytes(12)]) == (2, 1)
-    for schema in ('"string"', json.dumps(["null", record_of("long")]), record_of("long") | {"name": "tocsin.Event"}):
+    for schema in (
+        '"string"',
+        json.dumps([{"type": "array", "items": "long"}, record_of("long")]),
+        record_of("long") | {"name": "tocsin.Event"},
+    ):
         assert avro_scanner(AvroEventDecoder(schema).reader()) is None
 
 
