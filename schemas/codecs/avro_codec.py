@@ -72,6 +72,18 @@ class AvroEventDecoder:
         """Return the reader for a schema of the registry, or else for the decoder's own; raises like `decode`."""
         return self._reader if self._registered is None or schema_id is None else self._registered.get(schema_id)
 
+    def split(self, value: bytes, limits: Limits, schema_header: bytes | None = None) -> tuple[EventReader, bytes]:
+        """Return the reader for an event's schema, and the bare record; raises like `decode`."""
+        reader, body = (
+            (self._reader, value) if self._registered is None else self._registered.split(value, "event", schema_header)
+        )
+        assert isinstance(reader, EventReader)
+        return reader, body
+
+    def read_exactly(self, value: bytes, limits: Limits, schema_header: bytes | None = None) -> Any:
+        """Return the record of a valid event, with the forms of `tocsin.schemas.codecs.event_bodies`."""
+        return _read_exactly(*self.split(value, limits, schema_header))
+
     def decode(
         self, value: bytes, time: int | None = None, limits: Limits = DEFAULT_LIMITS, schema_header: bytes | None = None
     ) -> Event:
@@ -91,13 +103,10 @@ class AvroEventDecoder:
             raise record_too_large(len(value), limits)
         if not value and schema_header is None:
             raise ValidationError("event.empty", "the event is empty; expected an Avro record")
-        reader, body = (
-            (self._reader, value) if self._registered is None else self._registered.split(value, "event", schema_header)
-        )
-        assert isinstance(reader, EventReader)
+        reader, body = self.split(value, limits, schema_header)
         is_generic = reader.name == GENERIC_EVENT
         has_branches = self._adds_types and reader.has_named_branches and not is_generic
-        read = reader.read_plain if self._registered is None else reader.read
+        read = reader.read_plain if reader is self._reader else reader.read
         name, record = reader.name, read(body, "event", has_branches)
         if type(record) is tuple:
             name, record = full_name(record[0]), record[1]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache, cached_property, partial
@@ -23,6 +24,8 @@ from tocsin.schemas.codecs.registry.lookup import SchemaCache, SchemaId
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.state_errors import DependencyError
 from tocsin.schemas.validation.interruptions import raise_if_interrupted
+
+_STREAM = re.compile(r"<[\w.]+ object at 0x[0-9a-fA-F]+>")
 
 
 class AvroReader:
@@ -68,7 +71,7 @@ class AvroReader:
             raise_if_interrupted(error)
             raise ValidationError(
                 f"{kind}.avro",
-                f"the {kind} cannot be decoded with {describe_schema(self.name)}: {type(error).__name__} {error}; "
+                f"the {kind} cannot be decoded with {describe_schema(self.name)}: {_describe_error(error)}; "
                 "check that the producer and the job use the same schema and format (avro or avro_registry)",
                 f"byte {stream.tell()}",
             ) from None
@@ -106,11 +109,15 @@ class AvroReader:
 
 
 class EventReader(AvroReader):
-    """Reads attribute values with a schema from `normalize_schema`."""
+    """Reads attribute values with a schema from `normalize_schema`.
+
+    A caller may keep in ``compiled`` what it derives from the schema, which then lives exactly as long as the reader.
+    """
 
     def __init__(self, schema: Any) -> None:
         super().__init__(with_conversions(schema))
         self._normalized = schema
+        self.compiled: object = None
         self.has_named_branches = _has_named_branches(schema)
 
     @cached_property
@@ -122,6 +129,11 @@ class EventReader(AvroReader):
 def describe_schema(name: str | None) -> str:
     """Refer to a schema in an error message, by name if it has one."""
     return f"the schema {name}" if name else "the given schema"
+
+
+def _describe_error(error: Exception) -> str:
+    """Omit the stream that fastavro names with its address, since a replay must give the same dead letter."""
+    return f"{type(error).__name__} {_STREAM.sub('the record', str(error))}"
 
 
 @cache

@@ -6,6 +6,7 @@ begins like one without them, so the first version of the schema applies only if
 
 from __future__ import annotations
 
+import math
 from contextlib import suppress
 from functools import cache, lru_cache
 from typing import Any, Final
@@ -29,7 +30,7 @@ from tocsin.schemas.codecs.wire_subscription import (
     require_decodable,
     to_subscription,
 )
-from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.records import Subscription
@@ -37,12 +38,16 @@ from tocsin.schemas.records import Subscription
 _FIRST_FIELDS: Final = 8
 """The number of fields that ``subscription.avsc`` had up to release 0.3.0."""
 
+_JSON_FIELDS: Final = ("expression", "event_pattern", "alert")
+"""These hold JSON text in Avro, and objects in JSON."""
+
 
 class _Subscription(SubscriptionFields, kw_only=True, forbid_unknown_fields=True):
     expression: str | None = None
 
 
 _tree_decoder: msgspec.json.Decoder[Expression] = msgspec.json.Decoder(Expression)
+_raw_decoder = msgspec.json.Decoder(msgspec.Raw)
 
 
 class AvroSubscriptionDecoder:
@@ -88,6 +93,24 @@ class AvroSubscriptionDecoder:
             members.alert = _parse_field("alert", members.alert.encode(), limits)
         tree = None if members.expression is None else _decode_tree(members.expression.encode(), limits)
         return to_subscription(id, members, tree, limits)
+
+    def as_json(self, value: bytes, limits: Limits) -> bytes:
+        """Return a JSON record that means the same if it is valid, or else no bytes. `decode` reports any error."""
+        try:
+            check_size(value, limits)
+            fields = {name: field for name, field in self._read(value).items() if field is not None}
+            members = msgspec.convert(fields, _Subscription)
+            for name in fields.keys() & _JSON_FIELDS:
+                if not fields[name].startswith("{"):
+                    return b""
+                fields[name] = _raw_decoder.decode(require_decodable(fields[name].encode(), limits))
+        except (TocsinError, msgspec.DecodeError, RecursionError, AttributeError, TypeError):
+            return b""
+        has_times = all(
+            bound is None or getattr(bound, "tzinfo", None) for bound in (members.not_before, members.not_after)
+        )
+        is_finite = math.isfinite(members.priority or 0) and math.isfinite(members.threshold or 0)  # JSON has no NaN
+        return msgspec.json.encode(fields) if has_times and is_finite and "bool_query" not in fields else b""
 
     def _read(self, value: bytes) -> Any:
         registered = self._registered

@@ -37,7 +37,11 @@ class BinarySource:
 
 def encode_record(event: Event) -> bytes:
     """Encode the record of an event, with its nesting, order, repeats, nulls and digits."""
-    read = event.source.read_exactly if isinstance(event.source, BinarySource) else event.document
+    return encode_exactly(event.source.read_exactly if isinstance(event.source, BinarySource) else event.document)
+
+
+def encode_exactly(read: Callable[[], Any]) -> bytes:
+    """Encode the valid record that a function reads with this module's forms."""
     try:
         return msgspec.json.encode(read())
     except (RecursionError, ValidationError):  # the first decoding may just have fitted on a shallower stack

@@ -58,6 +58,13 @@ def decode_connect_event(
     return msgspec.structs.replace(event, source=source)
 
 
+def read_connect_exactly(value: bytes) -> Any:
+    """Return the payload of a valid envelope, with the forms of `tocsin.schemas.codecs.event_bodies`."""
+    parts = split_envelope(value)
+    assert parts is not None
+    return _read_exactly(schema_of(parts[0]), parts[1])
+
+
 def _read_values(schema: Schema, payload: bytes) -> Any:
     fields = parse_event(payload)
     if schema.to_values is None or type(fields) is not dict or schema.root.kind not in (Kind.STRUCT, Kind.MAP):
