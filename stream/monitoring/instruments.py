@@ -131,6 +131,11 @@ class Instruments:
             "Valid events that matched nothing. Counted only when forwarding, or with topics.unmatched.",
             registry=registry,
         )
+        self._slow_events = Counter(
+            "tocsin_slow_path_events",
+            "Valid events that needed the reference decoder, for their attributes or for their body.",
+            registry=registry,
+        )
         self._past_retention = Counter(
             "tocsin_records_past_retention",
             "Forwarded or unmatched records that were older than the retention of the topic that they were written to.",
@@ -233,6 +238,7 @@ class Instruments:
         self._records.labels(query).inc(counts.records)
         self._matches.inc(counts.matches)
         self._unmatched.inc(counts.unmatched)
+        self._slow_events.inc(counts.slow_events)
         self._ratification.add(counts)
         for phase in WORKER_PHASES:
             self._workers.labels(phase).inc(getattr(counts, f"{phase}_ns") / 1e9)

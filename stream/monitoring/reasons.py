@@ -8,8 +8,8 @@ from typing import Final
 _CODES: Final = {
     "key": "null empty utf8 prefix too_long",
     "event": (
-        "empty json utf8 not_object envelope avro avro_prefix protobuf reserved too_deep record_too_large "
-        "weights top time"
+        "empty json utf8 not_object envelope avro avro_prefix avro_container protobuf reserved too_deep "
+        "record_too_large weights top time"
     ),
     "subscription": (
         "empty json utf8 avro avro_prefix record_too_large type missing_member unknown_member "

@@ -31,6 +31,7 @@ from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
 from tocsin.stream.queries.parallelism.load import BatchLoad, estimate_shard_reports
 from tocsin.stream.queries.parallelism.splitter import RangeSplitter
 from tocsin.stream.queries.pass_planner import PassPlanner, count_tasks
+from tocsin.stream.queries.slow_path_advice import SlowPathAdvice
 from tocsin.stream.queries.task_commits import Rows, TaskCommits, writing_seconds
 from tocsin.stream.spark.splitting import count_cores
 from tocsin.stream.workers import matcher
@@ -110,6 +111,7 @@ class EventBatches(QueryBatches):
             is_backlog=is_full and not self.output.budget.recent_cause,
         )
         self._adapt_to(load, committed)
+        self._slow_path_advice.observe(load.is_backlog, counts)
         self.counts.record(rows.values_of(results, Kind.MATCH_COUNTS))
         self.findings.write(rows.all_findings(results))
         self.retention.write(committed.past_retention)
@@ -167,6 +169,10 @@ class EventBatches(QueryBatches):
     @cached_property
     def _advice(self) -> CommitAdvice:
         return CommitAdvice(self.say)
+
+    @cached_property
+    def _slow_path_advice(self) -> SlowPathAdvice:
+        return SlowPathAdvice(self.say)
 
     @cached_property
     def _idle_advice(self) -> IdleAdvice:

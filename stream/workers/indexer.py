@@ -34,7 +34,7 @@ from tocsin.stream.base.common.arrow_columns import to_list
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.common.wording import note_previous_version
 from tocsin.stream.kafka.formats import rows, spool
-from tocsin.stream.kafka.formats.decoding import Decoding, subscription_decoder
+from tocsin.stream.kafka.formats.decoding import Decoding, avro_subscription_decoder, subscription_decoder
 from tocsin.stream.kafka.formats.entries import ATOMIC_HEADER, Entry, write_entry
 from tocsin.stream.kafka.formats.record_headers import BatchHeaders
 from tocsin.stream.kafka.formats.routing_rules import RoutingRules
@@ -322,14 +322,23 @@ def _read_batch(
     loader = Loader(
         engine_named(task.engine), task.decoding.limits, accepts=partial(_can_bind, task), advance=progress.advance
     )
-    if task.decoding.format == "json" and loader.is_worthwhile(batch.num_rows):
-        bound, left = bind_batch(loader, task.placing, batch)
+    if loader.is_worthwhile(batch.num_rows):
+        bound, left = bind_batch(loader, task.placing, _with_json_values(task, batch))
         changes.bound += bound
         progress.count_record(batch.num_rows - len(left))
         batch = batch.take(left)
     for start in range(0, batch.num_rows, LETTERS_AT_ONCE):
         letters = _decode_alone(task, batch.slice(start, LETTERS_AT_ONCE), changes, progress)
         yield from _letter_rows(task, letters, changes.counts)
+
+
+def _with_json_values(task: IndexTask, batch: pa.RecordBatch) -> pa.RecordBatch:
+    """Return the records in the format that the loader reads. One with an empty value is left to the decoder."""
+    if task.decoding.format == "json":
+        return batch
+    decoder = avro_subscription_decoder(task.decoding.of_topic(task.topic))
+    values = [value and decoder.as_json(value, task.decoding.limits) for value in to_list(batch.column("value"))]
+    return batch.set_column(batch.schema.get_field_index("value"), "value", pa.array(values, pa.large_binary()))
 
 
 def _can_bind(task: IndexTask, subscription: Subscription) -> bool:

@@ -40,6 +40,7 @@ from tocsin.stream.kafka.formats.original_records import unmatched_rows
 from tocsin.stream.kafka.formats.tally import MatchTally, OrdinalTally
 from tocsin.stream.workers.alert_messages import Finished, MessageWriter, records_that_fit
 from tocsin.stream.workers.event_batch import GREGORIAN_MILLIS, EventBatch, decode_batch
+from tocsin.stream.workers.event_formats.table import event_format
 from tocsin.stream.workers.notifications import ROW_BYTES, encode_notifications
 from tocsin.stream.workers.prober import prober
 from tocsin.stream.workers.ratifier import Answered, ratifier
@@ -245,14 +246,16 @@ def _ratify(run: MatchRun, answered: Answered, block: EventBlock) -> None:
 
 def _match_slices(run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
     """Decode and match a batch, one block at a time."""
-    for start in range(0, batch.num_rows, EVENTS_PER_BLOCK):
-        records = batch.slice(start, EVENTS_PER_BLOCK)
+    size = min(EVENTS_PER_BLOCK, event_format(run.task.decoding, run.task.topic).max_block_size)
+    for start in range(0, batch.num_rows, size):
+        records = batch.slice(start, size)
         started = perf_counter_ns()
         decoded = decode_block(run.task, snapshot, records)
         has_tombstones = run.task.emit == "forward" and len(decoded.rows) + len(decoded.letters) < records.num_rows
         tombstones = decode_block(run.task, snapshot, records, tombstones=True) if has_tombstones else None
         run.counts.decode_ns += perf_counter_ns() - started
         yield from _match_parts(run, snapshot, records, decoded, tombstones)
+        run.counts.slow_events += int(np.count_nonzero(decoded.source.is_slow))
 
 
 def _match_parts(
@@ -294,7 +297,7 @@ def _match_parts(
             if deletions is not None and ratifier().random.randrange(stop - start) < len(deletions.rows):
                 answered = Answered(records, deletions.rows, BlockResult(snapshot, deletions.found, None))
             else:
-                answered = Answered(records, block.rows, result)
+                answered = Answered(records, block.rows, result, part.find_wrong_body)
             _ratify(run, answered, part.block)
         run.progress.advance()
         yield from run.marks(records)
@@ -306,7 +309,7 @@ def _matched(
 ) -> MatchedBlock:
     """Join the matches of a part of a decoded block with its ``records``, which begin at the row ``start``."""
     letters, own = list(part.letters.values()), (part.copied, part.valid, records, part.rows - start)
-    return MatchedBlock(snapshot, found, part.block, part.records, part.events, letters, *own)
+    return MatchedBlock(snapshot, found, part.block, part.records, part.events, letters, *own, part.encode_bodies)
 
 
 def _interleave(events: MatchedBlock, tombstones: MatchedBlock) -> MatchedBlock:

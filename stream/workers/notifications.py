@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
-import msgspec
 import numpy as np
 import pyarrow as pa
 
@@ -12,7 +12,6 @@ from tocsin._compat.retirement import keep_names
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.search.reader import MergedMatches
 from tocsin.schemas.codecs.event_bodies import encode_attributes, encode_record
-from tocsin.schemas.codecs.json_event import standard_json
 from tocsin.stream.base.common.arrow_columns import Int32s, distinct_numbers, last_rows, run_bounds
 from tocsin.stream.kafka.encoding.columns import EventColumns, MatchColumns
 from tocsin.stream.kafka.formats.encoding import column_format
@@ -20,6 +19,8 @@ from tocsin.stream.kafka.formats.match_task import MatchedBlock, MatchTask
 from tocsin.stream.kafka.formats.notification_rows import notification_rows
 from tocsin.stream.kafka.formats.original_records import encode_originals
 from tocsin.stream.kafka.formats.tally import MatchTally
+from tocsin.stream.workers.event_formats.table import event_format
+from tocsin.stream.workers.event_formats.text import json_body as json_body
 
 ROW_BYTES = 64
 """Estimated size of a match in a notification, excluding its id, labels and event data."""
@@ -60,21 +61,26 @@ def event_columns(task: MatchTask, matched: MatchedBlock, events: Int32s) -> tup
         batch = pa.record_batch(list(zip(*matched.records, strict=True)), schema=RECORD_SCHEMA)
     records = batch.select(["key", "partition", "offset", "millis"]).take(events)
     references = column_format(task.encoding).references(task.topic, records)
-    payloads = event_payloads(task, matched._replace(batch=batch), events)
+    payloads = event_payloads(task, matched, events)
     return records, EventColumns(records.column("key"), references, *payloads)
 
 
 def event_payloads(task: MatchTask, matched: MatchedBlock, events: Int32s) -> tuple[ByteRows | None, ByteRows | None]:
     """Return the bodies and the headers that the notifications of the given events copy, if the job copies any."""
     bodies = headers = None
-    if task.include_event and task.decoding.format == "json" and matched.batch is not None:
-        bodies = ByteRows.of([json_body(value) for value in matched.batch.column("value").take(events).to_pylist()])
-    elif task.include_event:
-        encode = encode_record if task.include_event == "record" else encode_attributes
-        bodies = ByteRows.of([encode(matched.events[event]) for event in events.tolist()])
+    if task.include_event:
+        bodies = (matched.encode_bodies or partial(_encode_each, task, matched))(events)
     if matched.copied:
         headers = ByteRows.of([bytes(matched.copied[event]) for event in events.tolist()])
     return bodies, headers
+
+
+def _encode_each(task: MatchTask, matched: MatchedBlock, events: Int32s) -> ByteRows:
+    """Return the bodies for a block that its caller has decoded itself."""
+    if not event_format(task.decoding, task.topic).has_schema:
+        return ByteRows.of([json_body(matched.records[event][1]) for event in events.tolist()])
+    encode = encode_record if task.include_event == "record" else encode_attributes
+    return ByteRows.of([encode(matched.events[event]) for event in events.tolist()])
 
 
 def _with_fields(
@@ -94,16 +100,6 @@ def _with_fields(
         yield MatchColumns(
             events, matched.snapshot.fields(examples), found.event, subscription, found.score, found.rank
         )
-
-
-def json_body(value: bytes) -> bytes:
-    """Return an event as standard JSON, compacted if it contains line breaks.
-
-    Line-oriented consumers such as ``tocsin listen`` need one line per notification. JSON strings cannot contain raw
-    line breaks, so removing whitespace between tokens is enough.
-    """
-    body = standard_json(value)
-    return msgspec.json.format(body, indent=-1) if b"\n" in body or b"\r" in body else body
 
 
 keep_names(__name__, "EncodedEvent", "event_parts")

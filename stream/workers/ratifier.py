@@ -40,11 +40,15 @@ MAX_FINDINGS = 3
 
 
 class Answered(NamedTuple):
-    """A block's records as they came from Kafka, the index of each event's record, and the block's matches."""
+    """A block's records as they came from Kafka, the index of each event's record, and the block's matches.
+
+    ``find_wrong_body`` checks a random body of the block's notifications, and returns its event if it is wrong.
+    """
 
     records: pa.RecordBatch
     rows: Int64s
     result: BlockResult
+    find_wrong_body: Callable[[random.Random], int | None] = lambda _: None
 
     def event_result(self, task: MatchTask, row: int) -> EventResult:
         """Decode an event again and return its result; raises like `decode_record`."""
@@ -105,12 +109,14 @@ class _Round(NamedTuple):
     findings: list[Finding]
 
     def run(self, has_time: Callable[[], bool]) -> None:
-        """Check consecutive events from a random one on. An exception ends the round, and is reported."""
+        """Check a body, and consecutive events from a random one on. An exception ends the round, and is reported."""
         size = len(self.block.rows)
         first = self.ratifier.random.randrange(size)
         for step in range(size):
             row = (first + step) % size
             try:
+                if step == 0:
+                    self._check_body()
                 self._check_event(row, has_time)
             except Exception as error:
                 self.counts.ratification_errors += 1
@@ -118,6 +124,11 @@ class _Round(NamedTuple):
                 return
             if not has_time():
                 return
+
+    def _check_body(self) -> None:
+        if (row := self.block.find_wrong_body(self.ratifier.random)) is not None:
+            self.counts.ratification_differences += 1
+            self._note(row, None, "a body that differs from the reference decoder's")
 
     def _check_event(self, row: int, has_time: Callable[[], bool]) -> None:
         try:

@@ -136,9 +136,9 @@ class ShardRun(MatchRun):
         return self.end_message(always or self.task.boundary_events > 0)
 
     def finish(self) -> None:
-        """Clear the record count and timestamps unless this is shard 0, so that they are reported once."""
+        """Clear the counts of records and the timestamps unless this is shard 0, so that they are reported once."""
         if self.shard is not None and self.shard.number > 0:
-            self.counts.records = 0
+            self.counts.records = self.counts.slow_events = 0
             self.millis = []
 
 

@@ -238,12 +238,17 @@ def compare(
         block = builder.build(rows, valid, np.where(rows % 3, rows, NO_TIME), 5)
         for row, got, wanted in zip(rows, contents(block, projection), contents(expected, projection), strict=True):
             assert got == wanted, f"{values[row]!r:.300} gives {got!r:.300} instead of {wanted!r:.300}"
-        _check_columns(block)
-        _check_nodes(block, projection)
-        _check_counts_and_differences(block, [path for path in sorted(block.paths) if path in projection])
+        check_structure(block, projection)
         assert repr(block.documents) == repr(expected.documents)
         scanned = min(scanned, int(builder.is_scanned.sum()))
     return len(valid), scanned
+
+
+def check_structure(block: EventBlock, projection: Projection) -> None:
+    """Assert a block's invariants, and that its nodes agree with its documents."""
+    _check_columns(block)
+    _check_nodes(block, projection)
+    _check_counts_and_differences(block, [path for path in sorted(block.paths) if path in projection])
 
 
 def contents(block: EventBlock, projection: Projection = EVERYTHING) -> list[tuple[int, int, list[Any]]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 
 import numpy as np
 import numpy.typing as npt
@@ -26,6 +26,7 @@ from tocsin.schemas.records import NO_RANKING, Document, Event, Ranking
 from tocsin.schemas.values import Value
 
 Attributes = Mapping[str, tuple[Value, ...]]
+ReadAttributes = Callable[[Int64s, Projection], Sequence[Attributes]]
 DocumentOf = Callable[[int, Document], Document]
 
 
@@ -61,18 +62,22 @@ class BlockBuilder:
     ) -> None:
         self._ignores_ranking = ignores_ranking
         self._values, self._projection, self._limits, self._is_hidden = values, projection, limits, is_hidden
-        self._scans: list[tuple[Scanner, Int64s, int]] = []
+        self._scans: list[tuple[Scanner, Int64s, int, ByteRows]] = []
         self._buffers: list[ScanBuffers] = []
-        self._added: list[tuple[Int64s, Sequence[Attributes]]] = []
+        self._added: list[ReadAttributes] = []
         self._is_widened: set[int] = set()
         self.is_regular = False
 
-    def scan(self, scanner: Scanner, rows: Int64s, prefix_bytes: int = 0) -> None:
-        """Scan the records at ``rows``, which ascend, from after a prefix that all of them have."""
+    def scan(self, scanner: Scanner, rows: Int64s, prefix_bytes: int = 0, values: ByteRows | None = None) -> None:
+        """Scan the records at ``rows``, which ascend, from after a prefix that all of them have.
+
+        ``values`` is the column in the form that the scanner reads, if that is not the records' own.
+        """
+        values = self._values if values is None else values
         if len(rows) and not config.DISABLE_JIT:  # type: ignore[attr-defined]
             settings = ScanSettings(self._limits, scanner.max_depth, self._is_hidden)
-            buffers = scanner.scan(self._values, rows, prefix_bytes, self._projection, settings)
-            self._scans.append((scanner, rows, prefix_bytes))
+            buffers = scanner.scan(values, rows, prefix_bytes, self._projection, settings)
+            self._scans.append((scanner, rows, prefix_bytes, values))
             self._buffers.append(buffers)
             self.is_regular = len(rows) == len(self._values) and not buffers.scan.counters.item(IRREGULARS)
 
@@ -82,13 +87,13 @@ class BlockBuilder:
         if self.is_regular:
             return np.ones(len(self._values), np.bool_)
         is_scanned = np.zeros(len(self._values), np.bool_)
-        for (_, rows, _), buffers in zip(self._scans, self._buffers, strict=True):
+        for (_, rows, *_), buffers in zip(self._scans, self._buffers, strict=True):
             is_scanned[rows] = buffers.scan.status[: len(rows)] != UNSCANNED
         return is_scanned
 
-    def add_attributes(self, rows: Int64s, attributes: Sequence[Attributes]) -> None:
-        """Give the scanned records at ``rows`` more attributes."""
-        self._added.append((rows, attributes))
+    def add_attributes(self, read: ReadAttributes) -> None:
+        """Give the scanned records more attributes. ``read`` takes rows, and may omit what a projection lacks."""
+        self._added.append(read)
         self.is_regular = False
 
     def build(
@@ -147,14 +152,15 @@ class BlockBuilder:
     def _gather(self, rows: Int64s, events: Sequence[Event], top: npt.NDArray[np.int32]) -> list[Entries]:
         """Return the entries from all sources, and fill in the ``top`` of the events."""
         parts = []
-        for (scanner, scanned, _), buffers in zip(self._scans, self._buffers, strict=True):
+        for (scanner, scanned, *_), buffers in zip(self._scans, self._buffers, strict=True):
             status = buffers.scan.status[: len(scanned)]
             accepted = np.flatnonzero(status != UNSCANNED)
             top[rows.searchsorted(scanned[accepted])] = buffers.scan.top[accepted]
             self._is_widened.update(scanned[status == WIDENED].tolist())
             parts.append(Entries.of_scan(buffers).convert(scanner.converters))
-        for given, attributes in self._added:
-            parts.append(Entries.of_events(given, [Event(self._project(one)) for one in attributes]))
+        for read in self._added:
+            given = np.flatnonzero(self.is_scanned)
+            parts.append(Entries.of_events(given, [Event(self._project(one)) for one in read(given, self._projection)]))
         if len(others := np.flatnonzero(~self.is_scanned[rows])):
             decoded = [events[index] for index in others.tolist()]
             top[others] = [event.top or 0 for event in decoded]
@@ -191,13 +197,23 @@ class BlockBuilder:
         builder = BlockBuilder(
             self._values.take(rows), EVERYTHING, self._limits, self._is_hidden, self._ignores_ranking
         )
-        for scanner, scanned, prefix_bytes in self._scans:
-            builder.scan(scanner, np.flatnonzero(np.isin(rows, scanned)), prefix_bytes)
-        for given, attributes in self._added:
-            own = np.flatnonzero(np.isin(rows, given) & builder.is_scanned)
-            builder.add_attributes(own, take_items(attributes, given.searchsorted(rows[own])))
+        for scanner, scanned, prefix_bytes, values in self._scans:
+            rewritten = None if values is self._values else values.take(rows)
+            builder.scan(scanner, np.flatnonzero(np.isin(rows, scanned)), prefix_bytes, rewritten)
+        for read in self._added:
+            builder.add_attributes(partial(_read_renumbered, read, rows))
         renumbered = None if document is None else lambda index, parsed: document(int(chosen[index]), parsed)
         return builder.build(np.arange(len(rows)), take_items(events, chosen), time[chosen], default_top, renumbered)
 
     def _project(self, attributes: Attributes) -> dict[str, tuple[Value, ...]]:
-        return {name: values for name, values in attributes.items() if name in self._projection}
+        return {name: values for name, values in attributes.items() if self._is_projected(name)}
+
+    @cached_property
+    def _is_projected(self) -> Callable[[str], bool]:
+        return cache(self._projection.__contains__)
+
+
+def _read_renumbered(
+    read: ReadAttributes, original: Int64s, rows: Int64s, projection: Projection
+) -> Sequence[Attributes]:
+    return read(original[rows], projection)

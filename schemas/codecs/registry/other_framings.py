@@ -22,14 +22,15 @@ _APICURIO: Final = (
 )
 
 
-def name_framing(error: ValidationError, value: bytes) -> ValidationError:
+def name_framing(error: ValidationError, value: bytes, is_event: bool = True) -> ValidationError:
     """Return the error for a rejected record, with a new message if the record starts like another framing."""
     if error.code.partition(".")[2] not in _UNREADABLE:
         return error
     if value.startswith(b"\xc3\x01") and len(value) >= 10:
         found = f"Avro's single-object encoding, which toByteBuffer() writes in Java; {_BARE}"
     elif value.startswith(b"Obj\x01"):
-        found = f"an Avro container file, which DataFileWriter writes; for each datum, {_BARE}"
+        remedy = 'set events.format to "avro_container"' if is_event else f"for each datum, {_BARE}"
+        found = f"an Avro container file, which DataFileWriter writes; {remedy}"
     elif value.startswith((b"\3\0", b"\3\5")) and len(value) >= 18:
         found = (
             "the framing of the AWS Glue Schema Registry, which Tocsin does not query; produce JSON or plain Avro "

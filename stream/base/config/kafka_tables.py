@@ -163,11 +163,11 @@ class Events(msgspec.Struct, frozen=True, kw_only=True):
     """The encoding of events, and where to start reading them."""
 
     format: Annotated[
-        Literal["json", "connect_json", "avro", "avro_registry", "protobuf_registry", "bytes"],
+        Literal["json", "connect_json", "avro", "avro_registry", "avro_container", "protobuf_registry", "bytes"],
         Meta(
             description="Encoding of events. connect_json is Kafka Connect's JSON with its schema. The *_registry "
-            "formats have a schema registry's id in a prefix or a header. bytes leaves the body undecoded, for "
-            "matching by key, headers and topic."
+            "formats have a schema registry's id in a prefix or a header. avro_container is a whole file with one "
+            "record. bytes leaves the body undecoded, for matching by key, headers and topic."
         ),
     ] = "json"
     schema_file: Annotated[

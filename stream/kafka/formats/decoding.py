@@ -22,9 +22,10 @@ from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.state_errors import DependencyError
 
 if TYPE_CHECKING:
-    from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
+    from tocsin.schemas.codecs.avro_codec import AvroEventDecoder, AvroSubscriptionDecoder
+    from tocsin.schemas.codecs.protobuf.event_decoder import ProtobufEventDecoder
 
-Format = Literal["json", "connect_json", "avro", "avro_registry", "protobuf_registry", "bytes"]
+Format = Literal["json", "connect_json", "avro", "avro_registry", "avro_container", "protobuf_registry", "bytes"]
 RegistryFailure = Literal["wait", "dead-letter"]
 
 Parameters = ParamSpec("Parameters")
@@ -120,7 +121,7 @@ def event_decoder(decoding: Decoding) -> EventDecoder:
         decode_text = decode_event if decoding.format == "json" else decode_connect_event
         options = decoding.limits, decoding.ignores_ranking
         return _with_policies(decoding, 0, lambda value, time: decode_text(value, time, *options))
-    decode = _binary_decoder(decoding)
+    decode = (protobuf_event_decoder if decoding.format == "protobuf_registry" else avro_event_decoder)(decoding).decode
     return _with_policies(decoding, 0, lambda value, time, header=None: decode(value, time, decoding.limits, header))
 
 
@@ -128,13 +129,16 @@ def event_decoder(decoding: Decoding) -> EventDecoder:
 def avro_event_decoder(decoding: Decoding) -> AvroEventDecoder:
     """Return the decoder behind `event_decoder` for an Avro format. It holds the schemas fetched so far."""
     from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
+    from tocsin.schemas.codecs.avro_container import AvroContainerDecoder
 
+    if decoding.format == "avro_container":
+        return AvroContainerDecoder(True, decoding.ignores_ranking)
     return AvroEventDecoder(decoding.schema, _registry(decoding), True, decoding.ignores_ranking)
 
 
-def _binary_decoder(decoding: Decoding) -> Callable[[bytes, int | None, Limits, bytes | None], Event]:
-    if decoding.format != "protobuf_registry" or (registry := _registry(decoding)) is None:
-        return avro_event_decoder(decoding).decode
+@cache
+def protobuf_event_decoder(decoding: Decoding) -> ProtobufEventDecoder:
+    """Like `avro_event_decoder`, for Protobuf; raises `TocsinError` if its extra is not installed."""
     try:
         from tocsin.schemas.codecs.protobuf.event_decoder import ProtobufEventDecoder
     except ImportError as error:
@@ -142,7 +146,9 @@ def _binary_decoder(decoding: Decoding) -> Callable[[bytes, int | None, Limits, 
             f'events.format "protobuf_registry" needs the protobuf extra ({error}); install it on every host with: '
             f"{install_command('protobuf')}"
         ) from error
-    return ProtobufEventDecoder(registry, adds_types=True).decode
+    registry = _registry(decoding)
+    assert registry is not None
+    return ProtobufEventDecoder(registry, adds_types=True)
 
 
 @cache
@@ -154,10 +160,16 @@ def subscription_decoder(decoding: Decoding) -> SubscriptionDecoder:
         return _with_policies(
             decoding, 1, lambda id_, value: decode_subscription(id_, json_body(value, "subscription"), decoding.limits)
         )
+    avro = avro_subscription_decoder(decoding)
+    return _with_policies(decoding, 1, lambda id_, value: avro.decode(id_, value, decoding.limits))
+
+
+@cache
+def avro_subscription_decoder(decoding: Decoding) -> AvroSubscriptionDecoder:
+    """Return the decoder behind `subscription_decoder` for an Avro format."""
     from tocsin.schemas.codecs.avro_codec import AvroSubscriptionDecoder
 
-    avro = AvroSubscriptionDecoder(registry=_registry(decoding))
-    return _with_policies(decoding, 1, lambda id_, value: avro.decode(id_, value, decoding.limits))
+    return AvroSubscriptionDecoder(registry=_registry(decoding))
 
 
 def _registry(decoding: Decoding) -> Registry | None:
@@ -178,7 +190,9 @@ def _with_policies(decoding: Decoding, value_place: int, decode: Callable[..., D
         try:
             return decode(*args)
         except ValidationError as error:
-            raise name_framing(error, args[value_place]) from None
+            if decoding.format == "avro_container":  # its decoder names other framings itself
+                raise
+            raise name_framing(error, args[value_place], is_event=value_place == 0) from None
         except RegistryUnavailable as error:
             if decoding.registry_failure != "wait":
                 raise ValidationError("registry.unavailable", str(error)) from error

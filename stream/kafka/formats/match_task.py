@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -12,7 +12,7 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.primitives.columns.byte_rows import Int64s
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.search.reader import MergedMatches, Snapshot
 from tocsin.schemas.records import DeadLetter, Event, Ranking
 from tocsin.stream.base.common.offsets import Offsets
@@ -104,7 +104,8 @@ class MatchedBlock(NamedTuple):
 
     ``copied`` has each event's headers for its notifications, in MessagePack. It is empty if the job copies none.
     ``batch`` has the same records as ``records``, in the columns ``key, value, partition, offset, millis``. ``source``
-    has the task's input that the block came from, and ``rows`` each event's row in it.
+    has the task's input that the block came from, and ``rows`` each event's row in it. ``encode_bodies`` takes
+    ascending indices of events, and returns their bodies for notifications.
     """
 
     snapshot: Snapshot
@@ -117,6 +118,7 @@ class MatchedBlock(NamedTuple):
     batch: pa.RecordBatch | None = None
     source: pa.RecordBatch | None = None
     rows: Int64s = _NO_ROWS
+    encode_bodies: Callable[[npt.NDArray[np.integer]], ByteRows] | None = None
 
     def originals(self, events: npt.NDArray[np.integer]) -> pa.RecordBatch:
         """Return the input records of some events, which are distinct and ascend."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cached_property
+from itertools import pairwise
 from typing import Any
 
 import msgspec
 import numpy as np
 import pyarrow as pa
-import pyarrow.compute as pc
 
 from tocsin.schemas.codecs.avro_notification import ALERT_HEADER
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
@@ -18,7 +18,7 @@ from tocsin.schemas.codecs.scalars import bytes_value
 from tocsin.schemas.functions.structure import METADATA
 from tocsin.schemas.records import Event
 from tocsin.schemas.values import Value
-from tocsin.stream.base.common.arrow_columns import to_list
+from tocsin.stream.base.common.arrow_columns import from_arrow, to_list
 
 Headers = tuple[tuple[str, bytes | None], ...]
 Metadata = dict[str, tuple[Value, ...]]
@@ -38,14 +38,15 @@ STRUCTURED_DATA = (b"json", b"avro", b"proto")
 """Parts of the content types that the job can decode."""
 
 NO_FIELDS = ("event.empty", "event.not_object")
-OTHER_FORMAT = ("event.json", "event.utf8", "event.avro", "event.avro_prefix")
+OTHER_FORMAT = ("event.json", "event.utf8", "event.avro", "event.avro_prefix", "event.avro_container")
 
 
-class _JsonHeader(msgspec.Struct):
+class _JsonHeader(msgspec.Struct, gc=False):
     key: str
     value: bytes | None = None
 
 
+_TEXT_TYPES = pa.string(), pa.large_string()
 _json_decoder = msgspec.json.Decoder(list[_JsonHeader])
 
 
@@ -56,58 +57,38 @@ class BatchHeaders:
         self._given = batch.column("headers") if "headers" in batch.schema.names else pa.nulls(batch.num_rows)
 
     def __getitem__(self, row: int) -> Headers:
-        pairs, starts = self._pairs
-        return pairs[starts[row] : starts[row + 1]]
+        return self._rows[row]
 
     def lists(self) -> Sequence[Sequence[tuple[str, bytes | None]] | None]:
         """Return the headers of all records. None stands for no headers."""
         if self._given.null_count == len(self._given):
             return [None] * len(self._given)
-        if self._given.type not in (pa.string(), pa.large_string()):
-            return [self[row] for row in range(len(self._given))]
+        if self._given.type not in _TEXT_TYPES:
+            return self._rows
         decode = _json_decoder.decode
         return [text and [(header.key, header.value) for header in decode(text)] for text in to_list(self._given)]
 
     def values_of(self, name: str) -> dict[int, bytes | None]:
-        """Return the last value of a header by row, for the rows that have it."""
-        flat = self._column.flatten()
-        named = pc.equal(flat.field("key"), name)
-        if not pc.any(named).as_py():
-            return {}
-        rows = np.repeat(np.arange(len(self._column)), self._counts())[named.to_numpy(zero_copy_only=False)]
-        return dict(zip(rows.tolist(), flat.field("value").filter(named).to_pylist(), strict=True))
-
-    @cached_property
-    def _column(self) -> pa.Array:
-        """The headers as `COLUMN_TYPE`. The streaming queries pass them as JSON, which costs the JVM far less."""
+        """Return the last value of a header by row, for the rows that have it. JSON must not escape its name."""
         if self._given.null_count == len(self._given):
-            return pa.nulls(len(self._given), COLUMN_TYPE)
-        if self._given.type not in (pa.string(), pa.large_string()):
-            return self._given
-        records = (_json_decoder.decode(text or "[]") for text in self._given.to_pylist())
-        return pa.array([[(header.key, header.value) for header in record] for record in records], COLUMN_TYPE)
+            return {}
+        if self._given.type in _TEXT_TYPES and name.encode() not in bytes(from_arrow(self._given).data):
+            return {}
+        return {row: value for row, headers in enumerate(self._rows) for key, value in headers if key == name}
 
     @cached_property
-    def _pairs(self) -> tuple[Headers, list[int]]:
-        flat = self._column.flatten()
+    def _rows(self) -> list[Headers]:
+        """The streaming queries pass the headers as JSON, which costs the JVM far less than `COLUMN_TYPE`."""
+        if self._given.null_count == len(self._given) or self._given.type in _TEXT_TYPES:
+            return [tuple(headers or ()) for headers in self.lists()]
+        flat = self._given.flatten()
         pairs = tuple(zip(flat.field("key").to_pylist(), flat.field("value").to_pylist(), strict=True))
-        return pairs, [0, *np.cumsum(self._counts()).tolist()]
-
-    def _counts(self) -> Sequence[int]:
-        counts: Sequence[int] = self._column.value_lengths().fill_null(0).to_numpy()
-        return counts
+        ends = np.cumsum(self._given.value_lengths().fill_null(0).to_numpy()).tolist()
+        return [pairs[start:stop] for start, stop in pairwise([0, *ends])]
 
 
 def original_timestamps(batch: pa.RecordBatch) -> dict[int, int]:
     """Return the `ORIGINAL_TIME_HEADER` by row, for the records that have a valid one."""
-    given = batch.column("headers") if "headers" in batch.schema.names else pa.nulls(0)
-    if given.null_count == len(given):
-        return {}
-    if (
-        given.type in (pa.string(), pa.large_string())
-        and not pc.any(pc.match_substring(given, ORIGINAL_TIME_HEADER)).as_py()
-    ):
-        return {}
     values = BatchHeaders(batch).values_of(ORIGINAL_TIME_HEADER).items()
     return {row: millis for row, value in values if (millis := parse_original_time(value)) is not None}
 

@@ -114,6 +114,7 @@ class Counts(msgspec.Struct):
     unmatched: int = 0
     read_ns: int = 0
     index_ns: int = 0
+    slow_events: int = 0
 
     def add(self, other: Counts) -> None:
         """Add another task's counts to these."""

@@ -1,6 +1,8 @@
 """An indexing task gives the same results whether it loads its records in columns or decodes each alone."""
 
+import json
 import random
+from datetime import UTC, datetime
 from itertools import pairwise
 
 import msgspec
@@ -12,8 +14,10 @@ from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.segments.segment import Segment
 from tocsin.index.updates.loading import loader
+from tocsin.schemas.codecs.avro_schemas import subscription
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
 from tocsin.stream.kafka.formats import rows, spool
+from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.entries import encode_entry, write_entry
 from tocsin.stream.kafka.partitioners import PartitionCheck
 from tocsin.stream.workers import indexer
@@ -33,10 +37,10 @@ OTHERS = [
 BATCHES = [records(*OTHERS, *USUAL[:50], *FRAMED, first=1000), records(*USUAL[10:], *OTHERS, *POLICIES, *EXPIRED)]
 
 
-def index(folder, **changes):
+def index(folder, batches=BATCHES, **changes):
     """Return the segments' contents, and the other rows in a fixed order."""
     task = absorb_task(folder, **{"output_topics": ("t0", "t1")} | changes)
-    found = list(indexer.index_records(task, iter(BATCHES)))
+    found = list(indexer.index_records(task, iter(batches)))
     parts = list(map(indexer.partition_decoder.decode, rows.values_of(found, rows.Kind.SEGMENT)))
     contents = [part.segment and Segment.open(folder, part.segment.name).rows.subscriptions() for part in parts]
     apart = rows.Kind.SEGMENT, rows.Kind.COUNTS
@@ -100,3 +104,28 @@ def test_a_joined_batch_reports_each_template_and_bounds_its_dead_letters(tmp_pa
     assert ("template", "template") not in pairwise(steps)
     letters = [len(rows.values_of([batch], rows.DEAD_LETTER)) for batch in spool.expand(iter(output))]
     assert [count for count in letters if count] == [7, 7, 6]
+
+
+def test_subscriptions_in_avro_are_loaded_in_columns_with_the_same_results(tmp_path, monkeypatch):
+    until = datetime(2030, 1, 1, 0, 0, 0, 123456, UTC)
+    kinds = [
+        lambda n: {"filter": f"a = {n}", "labels": {"user": f"u{n}"}, "not_after": until, "priority": n / 3},
+        lambda n: {
+            "expression": json.dumps({"op": "in", "attribute": "a", "values": [n]}),
+            "alert": '{"cooldown":"1m"}',
+        },
+        lambda n: {"event_pattern": json.dumps({"a": [n]}), "paused": True},
+        lambda n: {"filter": f"a = {n}", "priority": float("nan")},
+        lambda n: {"filter": f"a = {n}", "alert": '{"cooldown":"1m"},"priority":5'},
+        lambda n: {"filter": f"a = {n}", "alert": "null"},
+        lambda n: {"filter": f"a = {n}", "expression": "null"},
+        lambda n: {"event_pattern": json.dumps(json.dumps({"a": [n]}))},
+    ]
+    values = [subscription().write(kind(n)) for kind in kinds for n in range(70)] + [None, b"", b"\xff"]
+    batches = [records(*((b"s%d" % n, one) for n, one in enumerate(values)))]
+    decoded, decode = [], indexer._decode_alone
+    monkeypatch.setattr(indexer, "_decode_alone", lambda *given: decoded.append(len(given[1])) or decode(*given))
+    in_columns = index(tmp_path / "columns", batches, decoding=Decoding("avro"))
+    assert sum(decoded) == len(values) - 3 * 70 + 1  # one has the priority 0
+    monkeypatch.setattr(loader, "MIN_ROWS", 10**9)
+    assert in_columns == index(tmp_path / "alone", batches, decoding=Decoding("avro"))

@@ -25,7 +25,7 @@ from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Subscription
 from tocsin.stream.kafka.formats import decoding, rows
 from tocsin.stream.kafka.formats.original_records import split_forwarded
-from tocsin.stream.workers import event_batch
+from tocsin.stream.workers.block_records import BlockRecords
 from tocsin.stream.workers.event_batch import decode_batch
 
 CONNECT = decoding.Decoding("connect_json")
@@ -127,7 +127,7 @@ def test_the_conversions_keep_neither_a_projection_nor_a_schema_alive(task, monk
 
 
 def test_ordinary_records_do_not_need_the_reference_decoder(task, monkeypatch):
-    monkeypatch.setattr(event_batch._Records, "decode", lambda *_: pytest.fail("decoded"))
+    monkeypatch.setattr(BlockRecords, "event", lambda *_: pytest.fail("decoded"))
     texts = [envelope(PRICE, {"total": "AdTy"}), json.dumps({"payload": {"total": 3}, "schema": PRICE}).encode()]
     decoded = decode_batch(task, records(*((None, text) for text in texts * 2)), Projection(frozenset(["total"])))
     assert decoded.rows.tolist() == [0, 1, 2, 3]

@@ -29,8 +29,9 @@ from tocsin.schemas.records import Subscription
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.decoding import Decoding, event_decoder
 from tocsin.stream.kafka.formats.record_headers import with_metadata
-from tocsin.stream.workers import event_batch, matcher
+from tocsin.stream.workers import matcher
 from tocsin.stream.workers.event_batch import decode_batch
+from tocsin.stream.workers.event_formats.table import event_format
 
 pytestmark = pytest.mark.core
 
@@ -143,7 +144,8 @@ def test_too_many_matches_do_not_decode_again(task, monkeypatch):
 def test_only_sampled_events_become_objects_and_the_statistics_see_every_field(task, monkeypatch):
     values = [json.dumps({"n": n, "unused": {"x": n % 3}}).encode() for n in range(640)]
     calls = []
-    monkeypatch.setattr(event_batch, "event_decoder", lambda _: lambda *given: calls.append(1) or decode_event(*given))
+    json_format = event_format(task.decoding, task.topic)
+    monkeypatch.setattr(json_format, "decode", lambda *given: calls.append(1) or decode_event(*given))
     block = decode_batch(task, records(*((None, value) for value in values)), Projection(frozenset("n"))).block
     assert block.take(np.arange(9)).attributes == ["n"]
     assert block.documents[4] == {"n": 4, "unused": {"x": 1}}

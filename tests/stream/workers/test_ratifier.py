@@ -14,6 +14,7 @@ from tests.support.stream.ratifying_tasks import BODIES, EVENTS, FIRST, LATER, S
 from tests.support.stream.worker_records import batch_of
 from tocsin.index.api.projection import Projection
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.search.reader import LiveSegment
 from tocsin.index.tools import ratify
 from tocsin.schemas.alerts import AlertPolicy
@@ -26,6 +27,7 @@ from tocsin.stream.kafka.formats.decoding import Decoding
 from tocsin.stream.kafka.formats.match_task import JobRanking
 from tocsin.stream.workers import matcher, ratifier
 from tocsin.stream.workers.cpu_budget import CpuBudget
+from tocsin.stream.workers.event_formats.avro import AvroSchema
 from tocsin.stream.workers.prober import Prober
 
 LIVE = len(FIRST) - 1
@@ -197,3 +199,17 @@ def test_functions_behind_a_false_guard_are_not_computed(tmp_path, monkeypatch):
     monkeypatch.delattr(oracle_leaves, "derived_values")
     counts, findings = run(task, batch_of(*keyed([{"device": -1, "readings": [1, 2]}])))
     assert (counts.ratified_pairs, findings) == (10, [])
+
+
+@pytest.mark.parametrize("is_faulty", [False, True])
+def test_a_wrong_body_is_found(task, monkeypatch, is_faulty):
+    if is_faulty:
+        monkeypatch.setattr(
+            AvroSchema, "write_bodies", lambda _, values, own, prefix: [ByteRows.of([b"{}"] * len(own))]
+        )
+    batch = batch_of(*keyed([b"\2\2\0\0"] * 5))
+    counts, findings = run(task, batch, decoding=Decoding("avro", json.dumps(SCHEMA)), include_event="record")
+    assert bool(counts.ratification_differences) == is_faulty
+    assert {finding.text for finding in findings} == (
+        {"a body that differs from the reference decoder's"} if is_faulty else set()
+    )

@@ -1,0 +1,29 @@
+"""Chooses the object for a format."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cache
+from typing import Final
+
+from tocsin.stream.kafka.formats.decoding import Decoding, Format
+from tocsin.stream.workers.event_formats.avro import AvroFormat, ContainerFormat, RegistryAvroFormat
+from tocsin.stream.workers.event_formats.base import EventFormat
+from tocsin.stream.workers.event_formats.protobuf import ProtobufFormat
+from tocsin.stream.workers.event_formats.text import BytesFormat, ConnectFormat, JsonFormat
+
+FORMATS: Final[dict[Format, Callable[[Decoding], EventFormat]]] = {
+    "json": JsonFormat,
+    "connect_json": ConnectFormat,
+    "avro": AvroFormat,
+    "avro_registry": RegistryAvroFormat,
+    "avro_container": ContainerFormat,
+    "protobuf_registry": ProtobufFormat,
+    "bytes": BytesFormat,
+}
+
+
+@cache
+def event_format(decoding: Decoding, topic: str) -> EventFormat:
+    """Return this process's object for a topic's format. It holds the schemas that have been compiled so far."""
+    return FORMATS[decoding.format](decoding.of_topic(topic))
