@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Properties;
+import java.util.concurrent.Callable;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.Topology;
@@ -19,7 +20,8 @@ import org.apache.kafka.streams.processor.api.Record;
 import software.amazon.event.ruler.GenericMachine;
 
 /**
- * event-ruler in Kafka Streams, exactly once. For events without a key, it writes the same records as the job.
+ * event-ruler in Kafka Streams, exactly once. For events without a key, it writes the same records as the job,
+ * except that it spells the bodies of Avro and Protobuf events differently.
  *
  * <p>Its rules never change. The arguments are a file with an id, a score and a pattern on each line, the two topics,
  * and further properties as name=value.
@@ -30,17 +32,23 @@ public class StreamsPeer extends ContextualProcessor<byte[], byte[], byte[], byt
     static final Comparator<Rule> RANK = Comparator.comparingInt(Rule::score).reversed().thenComparing(Rule::id);
     static final GenericMachine<Rule> RULES = GenericMachine.<Rule>builder().withAdditionalNameStateReuse(true).build();
     static final DateTimeFormatter TIME = new DateTimeFormatterBuilder().appendInstant(3).toFormatter();
+    static final boolean HAS_BODIES = Boolean.getBoolean("job.include_event");
+
+    private final EventText text = unchecked(EventText::create);
 
     @Override
     public void process(Record<byte[], byte[]> event) {
-        List<Rule> matches = match(event.value());
+        String json = unchecked(() -> text.of(event.value()));
+        var matches = new ArrayList<>(unchecked(() -> RULES.rulesForJSONEvent(json)));
+        matches.sort(RANK);
         if (matches.isEmpty()) {
             return;
         }
         var place = context().recordMetadata().orElseThrow();
         String ending = ",\"event\":{\"topic\":\"" + place.topic() + "\",\"partition\":" + place.partition()
                 + ",\"offset\":" + place.offset() + ",\"key\":null,\"time\":\""
-                + TIME.format(Instant.ofEpochMilli(event.timestamp())) + "\"},\"labels\":{}}";
+                + TIME.format(Instant.ofEpochMilli(event.timestamp())) + "\"},\"labels\":{}"
+                + (HAS_BODIES ? ",\"event_body\":" + json + "}" : "}");
         int rank = 0;
         for (Rule rule : matches) {
             rank++;
@@ -49,11 +57,9 @@ public class StreamsPeer extends ContextualProcessor<byte[], byte[], byte[], byt
         }
     }
 
-    static List<Rule> match(byte[] event) {
+    static <Result> Result unchecked(Callable<Result> step) {
         try {
-            var matches = new ArrayList<>(RULES.rulesForJSONEvent(new String(event, UTF_8)));
-            matches.sort(RANK);
-            return matches;
+            return step.call();
         } catch (Exception error) {
             throw new IllegalArgumentException(error);
         }

@@ -14,8 +14,10 @@ from typing import Any
 import msgspec
 from confluent_kafka import Message
 
+from benchmarks.formats.encodings import ENCODINGS
 from benchmarks.harness.flights import RunningJob
 from benchmarks.throughput.workloads import SEED, flights_without_ranges
+from benchmarks.workloads.change_events import change_events, change_patterns
 from tocsin import Matcher
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.demo.workload import Workload
@@ -25,6 +27,11 @@ from tocsin.stream.kafka.ranges import read_range
 
 MATCHING_SHARES = {"many": 1.0, "few": 0.01}
 """By workload, the share of the patterns whose day of the week exists."""
+
+WIDE = {f"wide-{name}": ENCODINGS[name] for name in ("json", "avro", "protobuf")}
+"""The workloads of change events, whose notifications have the event."""
+
+WIDE_EVENTS = 4096
 
 _WRITE_MARKERS_SECONDS = 1.0
 _MAX_COMMITS_PER_SECOND = 10 * (os.cpu_count() or 1)
@@ -43,13 +50,22 @@ def patterns(name: str, count: int) -> Workload:
     return Workload(flights, (), list(map(msgspec.json.encode, flights)), (), subscriptions)
 
 
-class OutputCheck:
-    """Compares a contender's notifications with the answers of a `Matcher`."""
+def wide_events(name: str, count: int) -> Workload:
+    """Return change events in the encoding of a workload, and their patterns."""
+    events = change_events(WIDE_EVENTS)
+    return Workload(events, (), list(WIDE[name].encode(events)), (), change_patterns(count))
 
-    def __init__(self, workload: Workload) -> None:
+
+class OutputCheck:
+    """Compares a contender's notifications with the answers of a `Matcher`. Of a body, it compares the row's id."""
+
+    def __init__(self, workload: Workload, has_bodies: bool = False) -> None:
+        self._ids = {
+            body: one["after"]["id"] for body, one in zip(workload.bodies, workload.flights, strict=True) if has_bodies
+        }
         matcher = Matcher()
         matcher.add_many({id_: msgspec.json.decode(body) for id_, body in workload.subscriptions.items()})
-        self._matches = dict(zip(workload.bodies, matcher.match_many(workload.bodies), strict=True))
+        self._matches = dict(zip(workload.bodies, matcher.match_many(workload.flights), strict=True))
         self.matches_per_event = sum(map(len, self._matches.values())) / len(self._matches)
 
     def compare_records(self, bench: RunningJob) -> None:
@@ -60,9 +76,7 @@ class OutputCheck:
             bench.job.await_lag(0)
             time.sleep(_WRITE_MARKERS_SECONDS)
         expected = Counter(record for event in events for record in self._notifications(event))
-        records = Counter(
-            (one.key() or b"", msgspec.json.encode(msgspec.json.decode(one.value() or b""))) for one in found
-        )
+        records = Counter((one.key() or b"", _with_id_as_body(one.value() or b"")) for one in found)
         if records != expected:
             missing, wrong = expected - records, records - expected
             example = next(iter(missing or wrong))
@@ -83,7 +97,16 @@ class OutputCheck:
         reference |= {"key": None, "time": time.replace("+00:00", "Z")}
         for rank, match in enumerate(self._matches[event.value() or b""], 1):
             value = {"subscription": match.id, "score": match.score, "rank": rank, "event": reference, "labels": {}}
+            if self._ids:
+                value["event_body"] = self._ids[event.value() or b""]
             yield match.id.encode(), msgspec.json.encode(value)
+
+
+def _with_id_as_body(value: bytes) -> bytes:
+    notification = msgspec.json.decode(value)
+    if "event_body" in notification:
+        notification["event_body"] = int(notification["event_body"]["after"]["id"])  # the peer's can be a string
+    return msgspec.json.encode(notification)
 
 
 @contextmanager

@@ -2,6 +2,8 @@
 
 Workloads: ``flights`` has the demo's flights (seed 2013) and generated subscriptions, for each value of ``--top``.
 ``many`` and ``few`` have event patterns without ranges, with 12.5 and 0.12 matches per event. Their output is checked.
+``wide-json``, ``wide-avro`` and ``wide-protobuf`` have change events of 120 columns, at most 5,000 such patterns, and
+the event in each notification.
 
 Each contender gets its own broker and job on this machine: the job in each commit mode, a release, and either an empty
 Spark pipeline or, for the patterns, event-ruler in Kafka Streams. The latency is measured at 1,000 events/s: in the
@@ -23,9 +25,10 @@ from statistics import median
 
 from rich.console import Console
 
-from benchmarks.backlog.patterns import MATCHING_SHARES, OutputCheck, patterns
+from benchmarks.backlog.patterns import MATCHING_SHARES, WIDE, OutputCheck, patterns, wide_events
 from benchmarks.backlog.streams_peer import peer_command
 from benchmarks.backlog.trial import EMPTY, STREAMS, WARM_UP_SECONDS, Effort, Row, Trial, take_turns
+from benchmarks.formats.encodings import serving_schemas
 from benchmarks.harness.empty_pipeline import pipeline_command
 from benchmarks.harness.flights import RunningJob, flights, running_job
 from benchmarks.harness.job import Command
@@ -34,13 +37,14 @@ from benchmarks.support.releases import RELEASES, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import Samples, format_median, format_rounded, format_spread, mark_noise
 from benchmarks.support.timing import processor
+from benchmarks.workloads.change_events import PATTERNS
 from tocsin.stream.apps.demo.workload import Workload
 
 MODES = ("driver", "tasks", "auto")
 FLIGHTS = "flights"
 
-PATTERN_SETTINGS = ("job.top=0", "topics.partitions=4", "job.metrics_interval_seconds=5")
-"""Apart from the partitions, these restore the defaults of the job."""
+PATTERN_SETTINGS = ("topics.partitions=4", "job.metrics_interval_seconds=5")
+"""The second restores a default of the job."""
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -72,10 +76,17 @@ def measure_flights(contenders: Sequence[str], tops: Sequence[int], effort: Effo
 
 def measure_patterns(name: str, contenders: Sequence[str], effort: Effort, console: Console) -> Iterator[Row]:
     """Measure the contenders that match, on a workload of event patterns."""
-    workload = patterns(name, effort.subscriptions)
-    check = OutputCheck(workload)
-    for group in group_contenders(contenders):
-        yield from measure_jobs(workload, group, 0, effort, console, check)
+    with ExitStack() as stack:
+        if name in WIDE:
+            effort = effort._replace(subscriptions=min(effort.subscriptions, PATTERNS))
+            workload = wide_events(name, effort.subscriptions)
+            settings = [f"events.format={WIDE[name].format}", "job.include_event=record"]
+            settings += [f"registry.url={stack.enter_context(serving_schemas())}"]
+        else:
+            workload, settings = patterns(name, effort.subscriptions), []
+        check = OutputCheck(workload, has_bodies=name in WIDE)
+        for group in group_contenders(contenders):
+            yield from measure_jobs(workload, group, 0, effort, console, check, [*PATTERN_SETTINGS, *settings])
 
 
 def group_contenders(contenders: Sequence[str]) -> list[list[str]]:
@@ -94,12 +105,13 @@ def measure_jobs(
     effort: Effort,
     console: Console,
     check: OutputCheck | None = None,
+    settings: Sequence[str] = (),
 ) -> list[Row]:
     """Start and warm up one contender after another, measure them in turns, and stop them."""
     with ExitStack() as stack:
         trials = []
         for contender in contenders:
-            bench = stack.enter_context(_start_job(workload, contender, top, effort.subscriptions, console, check))
+            bench = stack.enter_context(_start_job(workload, contender, top, effort.subscriptions, console, settings))
             trials.append(Trial(contender, top, bench, effort))
             trials[-1].warm_up()
         take_turns(trials, effort.rounds, Trial.time_latency)
@@ -109,13 +121,13 @@ def measure_jobs(
 
 
 def _start_job(
-    workload: Workload, contender: str, top: int, subscriptions: int, console: Console, check: OutputCheck | None
+    workload: Workload, contender: str, top: int, subscriptions: int, console: Console, more: Sequence[str]
 ) -> AbstractContextManager[RunningJob]:
     console.print(f"{contender}, top {top}" if top else contender)
     programs: dict[str, Command] = {EMPTY: pipeline_command, STREAMS: partial(peer_command, workload.subscriptions)}
     program = programs.get(contender)
     release = None if program or contender in MODES else check_out(RELEASES.get(contender, contender))
-    settings = [f"job.top={top}"] if check is None else [*PATTERN_SETTINGS]
+    settings = [f"job.top={top}", *more]
     settings += [f"job.commit={contender}"] if contender in MODES else []
     return running_job(workload, subscriptions, console, *settings, release=release, command=program)
 
@@ -174,7 +186,7 @@ def format_comparison(rows: Sequence[Row]) -> str:
 
 def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = command.parser("benchmarks.backlog", __doc__)
-    parser.add_argument("--workload", nargs="+", choices=[FLIGHTS, *MATCHING_SHARES], default=[FLIGHTS])
+    parser.add_argument("--workload", nargs="+", choices=[FLIGHTS, *MATCHING_SHARES, *WIDE], default=[FLIGHTS])
     parser.add_argument("--subscriptions", type=command.count, default=100_000)
     parser.add_argument("--top", type=command.count, nargs="+", default=[1, 10], help="values of job.top")
     parser.add_argument(

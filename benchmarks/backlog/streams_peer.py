@@ -11,7 +11,9 @@ from typing import Any
 
 import msgspec
 
+from benchmarks.formats.encodings import avro_schema, protobuf_files
 from benchmarks.support.java_peers import event_ruler_jars, peer_java
+from benchmarks.workloads.change_events import encode_json
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.query_names import EVENTS, group_of
 from tocsin.stream.base.config.settings import Settings
@@ -26,6 +28,24 @@ JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xms1g", "-Xmx1g", *HUGE_PAGES)
 KAFKA_STREAMS = jars.Jar(
     "org.apache.kafka", "kafka-streams", "4.1.1", "e554318dbc2b07461f714be32bb324744ba993eb7a49f938792beff577d7044b"
 )
+DECODERS = [
+    jars.Jar("org.apache.avro", "avro", "1.12.2", "6522e2a146b859ad158bb024dcc3b0bc826680794a2523b0881dafcbd59ce2df"),
+    jars.Jar(
+        "com.google.protobuf",
+        "protobuf-java",
+        "4.36.2",
+        "0773e72eaf375e1285df330575bfec5bda5da674d544d0e142a17f89c8f754da",
+    ),
+    jars.Jar(
+        "com.google.protobuf",
+        "protobuf-java-util",
+        "4.36.2",
+        "b67a109066cf06f60bb447a6cbcc6709b94d1a5a41ced84330d68e8023e8e0c5",
+    ),
+    jars.Jar(
+        "com.google.code.gson", "gson", "2.13.2", "dd0ce1b55a3ed2080cb70f9c655850cda86c206862310009dcb5e5c95265a5e0"
+    ),
+]
 
 
 def peer_command(subscriptions: Mapping[str, bytes], settings: Settings, folder: Path) -> list[str]:
@@ -39,9 +59,12 @@ def peer_command(subscriptions: Mapping[str, bytes], settings: Settings, folder:
             pattern = msgspec.json.decode(body)["event_pattern"]
             print(id_, _count_conditions(pattern), msgspec.json.encode(pattern).decode(), sep="\t", file=lines)
     clients = [jar for jar in jars.broker_jars() if jar.name.startswith(("kafka-clients", "slf4j-api", "lz4-java"))]
-    class_path = os.pathsep.join(map(str, [folder, *jars._fetch([KAFKA_STREAMS], None), *event_ruler_jars(), *clients]))
+    class_path = os.pathsep.join(
+        map(str, [folder, *jars._fetch([KAFKA_STREAMS, *DECODERS], None), *event_ruler_jars(), *clients])
+    )
     java, source = peer_java(), Path(__file__).with_name(f"{MAIN_CLASS}.java")
-    compiler = [java, "-m", "jdk.compiler/com.sun.tools.javac.Main", "-cp", class_path, "-d", str(folder), str(source)]
+    compiler = [java, "-m", "jdk.compiler/com.sun.tools.javac.Main", "-cp", class_path, "-d", str(folder)]
+    compiler += [str(source), str(source.with_name("EventText.java"))]
     if subprocess.run(compiler, check=False).returncode:
         raise TocsinError(f"{source.name} could not be compiled; the error is above, and the peer needs a JDK")
     properties = {
@@ -51,7 +74,28 @@ def peer_command(subscriptions: Mapping[str, bytes], settings: Settings, folder:
     }
     topics = settings.topics.event_topics[0], settings.topics.notifications
     pairs = (f"{name}={value}" for name, value in properties.items())
-    return [java, *JVM_OPTIONS, "-cp", class_path, MAIN_CLASS, str(rules), *topics, *pairs]
+    return [
+        java,
+        *JVM_OPTIONS,
+        *_describe_events(settings, folder),
+        "-cp",
+        class_path,
+        MAIN_CLASS,
+        str(rules),
+        *topics,
+        *pairs,
+    ]
+
+
+def _describe_events(settings: Settings, folder: Path) -> list[str]:
+    """Return the system properties for the events' format and bodies. Only the change events have schemas."""
+    format_, schema = settings.events.format, folder / "schema"
+    if format_ != "json":
+        schema.write_bytes(
+            encode_json(avro_schema()) if format_ == "avro_registry" else protobuf_files().SerializeToString()
+        )
+    has_bodies = bool(settings.job.include_event)
+    return [f"-Devents.format={format_}", f"-Devents.schema={schema}", f"-Djob.include_event={has_bodies}"]
 
 
 def _count_conditions(pattern: Mapping[str, Any]) -> int:

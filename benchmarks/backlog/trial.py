@@ -135,7 +135,8 @@ class Trial:
             check.compare_records(bench)
             check.compare_count(bench)
         idle = [bench.measure_idle(self._effort.seconds / 2) for _ in range(self._effort.rounds)]
-        updates = [] if self._contender in (EMPTY, STREAMS) else bench.time_updates(UPDATES)
+        can_update = self._contender not in (EMPTY, STREAMS) and bench.job.settings.events.format == "json"
+        updates = bench.time_updates(UPDATES) if can_update else []
         latencies = [bench.clock.latencies(*interval) for interval in self._intervals]
         kinds = self._drains[0].cpu_seconds
         return Row(

@@ -2,6 +2,7 @@
 
 Each row is the ratio of two CPU times through `tocsin.Matcher` in one process, seed 1. The workloads are those of
 `benchmarks.cliffs.tenants`, `benchmarks.cliffs.scopes` and `benchmarks.cliffs.contrasts`.
+`benchmarks.cliffs.formats` times a worker instead.
 
 Command: ``python -m benchmarks.cliffs [CASE ...] [--rows 20] [--scale 1]``, or as a part of ``make compare``
 """
@@ -15,12 +16,14 @@ from collections.abc import Iterable, Sequence
 
 from benchmarks.cliffs import scopes, tenants
 from benchmarks.cliffs.contrasts import CONTRASTS
+from benchmarks.cliffs.formats import FORMATS, compare_formats
 from benchmarks.cliffs.measure import Row
 from benchmarks.support import command
 from benchmarks.support.tables import format_figures, format_number
 
 CASES = {
     **CONTRASTS,
+    **dict.fromkeys(FORMATS, compare_formats),
     **dict.fromkeys(scopes.SCOPES, scopes.compare_scoped),
     **dict.fromkeys(tenants.NAMES, tenants.compare_tenants),
 }
@@ -40,9 +43,10 @@ def main(argv: Sequence[str] | None = None) -> None:
 
 def format_report(rows: Sequence[Row], most: int) -> str:
     """Return the rows of the contrasts, and the worst row of the ``most`` worst cases of tenants."""
-    ascending = sorted((row for row in rows if row.name not in CONTRASTS), key=lambda row: row.ratio)
+    pairs = CONTRASTS.keys() | FORMATS.keys()
+    ascending = sorted((row for row in rows if row.name not in pairs), key=lambda row: row.ratio)
     worst = sorted({row.name: row for row in ascending}.values(), key=lambda row: -row.ratio)
-    tables = [_format_rows(own) for own in ([row for row in rows if row.name in CONTRASTS], worst[:most]) if own]
+    tables = [_format_rows(own) for own in ([row for row in rows if row.name in pairs], worst[:most]) if own]
     missed = list(dict.fromkeys(row.name for row in rows if row.ratio > row.target))
     return "\n".join([*tables, f"Of {len(rows)} rows, these cases exceed their target: {'; '.join(missed) or 'none'}."])
 

@@ -30,13 +30,14 @@ from benchmarks.figures.chart import draw_chart
 from benchmarks.figures.pages import PAGES, fill_page
 from benchmarks.figures.results import FILE, JOB, LIBRARY, PARTS, Figures, Setting, describe_setting, read_figures
 from benchmarks.figures.tables import JOBS, LIMITED_WAIT, LOADED, ONE_SUBSCRIBER, THREADED, WORKLOADS, format_sections
+from benchmarks.formats import run as formats
 from benchmarks.harness.flights import flights
 from benchmarks.scaling import backlogs
 from benchmarks.scaling import run as scaling
 from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support import command
 from benchmarks.support.releases import ROOT
-from benchmarks.support.results import RESULTS, VARIABLE, is_redirected, require_folder, write, write_json
+from benchmarks.support.results import RESULTS, VARIABLE, is_redirected, read_rows, require_folder, write, write_json
 from benchmarks.throughput import run as throughput
 from benchmarks.throughput.workloads import make_workload
 from benchmarks.updates import latency
@@ -69,6 +70,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     figures = read_figures() if options.report else _measure(options.scale, options.only, options.resume)
     sections = format_sections(figures) | format_scaling(read_scaling(_find_stored(scaling.FILE)))
     sections |= backlogs.format_simulation(_find_stored(backlogs.FILE))
+    sections["formats"] = formats.format_costs(read_rows(_find_stored(formats.FILE), formats.Row))
     draw_chart(figures, RESULTS / "peers.png")
     if is_redirected():
         print(*sections.values(), sep="\n")
@@ -169,6 +171,8 @@ def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
     if not figures.dataframes:
         figures.dataframes = list(measure_sizes([scaled(1_000)] * ROUNDS, scaled(5_000), ["default"]))
         yield "DataFrames"
+    write_json(formats.FILE, formats.measure(scale))
+    yield "formats"
     if scale == 1:  # the simulation has no smaller size
         sources = backlogs.find_sources(None)
         write_json(backlogs.FILE, {commit: backlogs.simulate(commit, sources, console) for commit in backlogs.COMMITS})

@@ -1,0 +1,1 @@
+"""What a worker pays for each format of events."""
