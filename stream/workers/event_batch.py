@@ -42,7 +42,7 @@ class EventBatch(NamedTuple):
     events: Sequence[Event]
     letters: dict[int, DeadLetter]
     copied: Sequence[msgspec.Raw]
-    source: BlockRecords
+    source: BlockRecords | None = None
 
     @property
     def records(self) -> Sequence[Record]:
@@ -61,12 +61,20 @@ class EventBatch(NamedTuple):
         valid, block = self.valid.slice(first, last - first), self.block.part(first, last)
         return EventBatch(self.rows[first:last], valid, block, events, letters, self.copied[first:last], self.source)
 
+    @property
+    def slow_events(self) -> int:
+        """The events of the whole batch that have needed the reference decoder so far."""
+        assert self.source is not None
+        return int(np.count_nonzero(self.source.is_slow))
+
     def encode_bodies(self, events: npt.NDArray[np.integer]) -> ByteRows:
         """Return the bodies for the notifications of some events, which are distinct and ascend."""
+        assert self.source is not None
         return self.source.encode_bodies(self.rows[events])
 
     def find_wrong_body(self, chance: random.Random) -> int | None:
         """Compare one body of these events with the reference's. Return the index of its event if they differ."""
+        assert self.source is not None
         row = self.source.find_wrong_body(chance)
         return None if row is None or row not in self.rows else int(np.searchsorted(self.rows, row))
 

@@ -255,7 +255,7 @@ def _match_slices(run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch) -> I
         tombstones = decode_block(run.task, snapshot, records, tombstones=True) if has_tombstones else None
         run.counts.decode_ns += perf_counter_ns() - started
         yield from _match_parts(run, snapshot, records, decoded, tombstones)
-        run.counts.slow_events += int(np.count_nonzero(decoded.source.is_slow))
+        run.counts.slow_events += decoded.slow_events
 
 
 def _match_parts(

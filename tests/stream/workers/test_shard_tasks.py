@@ -26,6 +26,7 @@ from tocsin.stream.kafka.formats.spool import SpoolPlan
 from tocsin.stream.kafka.formats.transaction_parts import Row, TransactionParts
 from tocsin.stream.queries.shard_pass import match_shards
 from tocsin.stream.workers import event_batch
+from tocsin.stream.workers.event_formats.table import event_format
 from tocsin.stream.workers.matcher import MatchTask
 from tocsin.stream.workers.shard_candidates import shard_candidates
 
@@ -83,11 +84,12 @@ def test_event_that_any_shard_cannot_decode_becomes_one_dead_letter_without_matc
     batches = [records(*EVENTS)]
     one, several = (msgspec.structs.replace(tasks[n], emit=emit) for n in (0, 2))
     matched: list[pa.RecordBatch] = []
+    json_format = event_format(one.decoding, one.topic)
     for number in range(several.shards):
-        monkeypatch.setattr(event_batch, "event_decoder", schemaless if number in failing else event_decoder)
+        monkeypatch.setattr(json_format, "decode", (schemaless if number in failing else event_decoder)(one.decoding))
         matched += shard_candidates(several, Shard(number, several.shards), iter(batches))
     answers = merged(several, matched)
-    monkeypatch.setattr(event_batch, "event_decoder", schemaless)
+    monkeypatch.setattr(json_format, "decode", schemaless(one.decoding))
     expected = run_tasks(one, batches)
     for kind in (rows.NOTIFICATION, rows.DEAD_LETTER):
         assert of_kind(output(answers), kind) == of_kind(output(expected), kind)
