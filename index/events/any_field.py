@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from functools import cached_property
 
 import numpy as np
 
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.primitives.columns.byte_rows import Int64s
 from tocsin.index.primitives.columns.exact_numbers import Bools
 from tocsin.index.primitives.columns.memory_budget import charge
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
 from tocsin.schemas.functions.record_types import TYPED, is_type_attribute
-from tocsin.schemas.functions.structure import is_below, parents_of
+from tocsin.schemas.functions.structure import is_below
 from tocsin.schemas.semantics.logic.attribute_names import fields_name
-from tocsin.schemas.values import value_key
+from tocsin.schemas.values import Value, value_key
 
 _TERM_BYTES, _ENTRY_BYTES = 320, 80
 """The peak memory for each copy of a term and of an entry."""
@@ -33,56 +35,85 @@ def with_fields(block: EventBlock, prefixes: frozenset[str]) -> EventBlock:
     If several fields of an event have the same value, that value gets the largest of their weights.
     """
     if prefixes not in block.field_blocks:
-        block.field_blocks[prefixes] = _extended(block, prefixes)
+        block.field_blocks[prefixes] = _Copier(block).extend(prefixes)
     return block.field_blocks[prefixes] or block
 
 
-def _extended(block: EventBlock, prefixes: frozenset[str]) -> EventBlock | None:
-    """Return None rather than the block itself, which would form a reference cycle with its cache."""
-    added: dict[str, int] = {}
-    targets = [
-        [
-            added.setdefault(prefix, len(block.attributes) + len(added))
-            for prefix in dict.fromkeys(("", *parents_of(name)))
-            if prefix in prefixes and is_below(name, prefix)
+def iterate_fields(block: EventBlock, groups: Iterable[frozenset[str]]) -> Iterator[EventBlock]:
+    """Like `with_fields` for each group in turn. The blocks have only the added attributes, and are not cached."""
+    copier = _Copier(block)
+    return (found for group in groups if (found := copier.extend(group, keeps_own=False)) is not None)
+
+
+class _Copier:
+    """Copies the values of a block to the prefixes above them. It reads each name and value once for all prefixes."""
+
+    def __init__(self, block: EventBlock) -> None:
+        self._block = block
+        self._parents: dict[str, int] = {}  # each with its dot; a name without a dot stands for itself
+        heads = (name[: name.rfind(".") + 1] or name for name in block.attributes)
+        self._parent = np.array([self._parents.setdefault(head, len(self._parents)) for head in heads], np.int64)
+
+    @cached_property
+    def _values(self) -> list[Value]:
+        return list(self._block.values)
+
+    @cached_property
+    def _value_ids(self) -> Int64s:
+        known: dict[object, int] = {}
+        keys = (value_key(value) if value == value else None for value in self._values)
+        return np.array([known.setdefault(key, len(known)) for key in keys], np.int64)
+
+    def extend(self, prefixes: frozenset[str], keeps_own: bool = True) -> EventBlock | None:
+        """Return None rather than the block itself, which would form a reference cycle with its cache."""
+        block = self._block
+        added: dict[str, int] = {}
+        lengths = sorted({len(prefix) for prefix in prefixes})
+        targets = [
+            [
+                added.setdefault(prefix, len(added))
+                for length in lengths
+                if (prefix := parent[:length]) in prefixes and length <= len(parent) and is_below(parent, prefix)
+            ]
+            for parent in self._parents
         ]
-        for name in block.attributes
-    ]
-    if not added:
-        return None
-    per_term = np.array([len(found) for found in targets], np.int64)[block.term_attribute]
-    count = per_term[block.term]
-    if TYPED in block.attribute_place:
-        count[_are_added_types(block)] = 0
-    charge(_TERM_BYTES * int(per_term.sum()) + _ENTRY_BYTES * int(count.sum()))
-    values, term_attribute = list(block.values), block.term_attribute.tolist()
-    known: dict[object, int] = {}
-    copies = []
-    for attribute, value in block.terms:
-        for target in targets[attribute]:
-            term = known.setdefault((target, value_key(value) if value == value else None), len(values))
-            if term == len(values):
-                values.append(value)
-                term_attribute.append(target)
-            copies.append(term)
-    copied = np.array(copies, np.int32)[slice_indices(starts_of(per_term, len(per_term))[block.term], count)]
-    event = np.concatenate([block.entry_event, np.repeat(block.entry_event, count)])
-    terms, weight = np.concatenate([block.term, copied]), np.concatenate([block.weight, np.repeat(block.weight, count)])
-    attributes = np.array(term_attribute, np.int32)
-    order = np.lexsort((-weight, terms, attributes[terms], event))
-    order = order[(np.diff(event[order], prepend=-1) != 0) | (np.diff(terms[order], prepend=-1) != 0)]
-    return EventBlock(
-        attributes=[*block.attributes, *map(fields_name, added)],
-        values=values,
-        term_attribute=attributes,
-        offsets=np.searchsorted(event[order], np.arange(block.size + 1)),
-        term=terms[order],
-        weight=weight[order],
-        top=block.top,
-        time=block.time,
-        events=block.events,
-        sources=block.sources,
-    )
+        if not added:
+            return None
+        per_parent = np.array(list(map(len, targets)), np.int64)
+        parent = self._parent[block.term_attribute]
+        per_term = per_parent[parent]
+        count = per_term[block.term]
+        if TYPED in block.attribute_place:
+            count[_are_added_types(block)] = 0
+        charge(_TERM_BYTES * int(per_term.sum()) + _ENTRY_BYTES * int(count.sum()))
+        target = np.array([one for found in targets for one in found], np.int64)
+        target = target[slice_indices(starts_of(per_parent, len(targets))[parent], per_term)]
+        source = np.arange(len(per_term)).repeat(per_term)
+        _, first, copies = np.unique(target << 32 | self._value_ids[source], return_index=True, return_inverse=True)
+        copied = copies[slice_indices(starts_of(per_term, len(per_term))[block.term], count)]
+        own = slice(None if keeps_own else 0)
+        names, values = block.attributes[own], self._values[own]
+        event = np.concatenate([block.entry_event[own], block.entry_event.repeat(count)])
+        terms = np.concatenate([block.term[own], copied + len(values)]).astype(np.int32)
+        weight = np.concatenate([block.weight[own], block.weight.repeat(count)])
+        attributes = np.concatenate([block.term_attribute[own], target[first] + len(names)]).astype(np.int32)
+        order = np.lexsort((-weight, terms, attributes[terms], event))
+        order = order[(np.diff(event[order], prepend=-1) != 0) | (np.diff(terms[order], prepend=-1) != 0)]
+        extended = EventBlock(
+            attributes=[*names, *map(fields_name, added)],
+            values=[*values, *map(self._values.__getitem__, source[first].tolist())],
+            term_attribute=attributes,
+            offsets=np.searchsorted(event[order], np.arange(block.size + 1)),
+            term=terms[order],
+            weight=weight[order],
+            top=block.top,
+            time=block.time,
+            events=block.events,
+            sources=block.sources,
+        )
+        if not keeps_own:
+            vars(extended)["keys"] = block.keys.take(source[first])  # quicker than encoding them for each group
+        return extended
 
 
 def _are_added_types(block: EventBlock) -> Bools:

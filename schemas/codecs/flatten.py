@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from tocsin.schemas.errors import ValidationError
@@ -16,6 +16,7 @@ from tocsin.schemas.values import INT64_MAX, INT64_MIN, Value, distinct_values
 MAX_EVENT_DEPTH = 300
 """The maximum nesting depth of an event, regardless of ``limits.depth``. The traversal is recursive."""
 
+_LONG_LIST = 1_000
 _LARGE_INTEGER = re.compile(r"-?[0-9]{19,400}")
 
 Convert = Callable[[Any, str], Value]
@@ -120,6 +121,7 @@ class _Flattener:
         self._limits = limits
         self._depth = min(limits.depth, MAX_EVENT_DEPTH)
         self._name_limit = limits.attribute_length
+        self._longest_prefix = limits.attribute_length + 1_000
         self._convert = convert
         self._found: dict[str, Any] = {}
         self._lists: list[str] = []
@@ -135,12 +137,25 @@ class _Flattener:
                     found[name] = (value,)
                 else:
                     self._append(name, value)
+            elif value is None:
+                continue
+            elif len(name) > self._longest_prefix:
+                self._check_empty(name, value, depth)
             elif kind is dict:
                 if depth >= self._depth:
                     raise self._too_deep(name)
                 self.add_members(name + ".", value, depth + 1)
-            elif value is not None:
+            else:
                 self._add_other(name, value, depth)
+
+    def _check_empty(self, name: str, value: Any, depth: int) -> None:
+        """Check that a field with an overlong name holds no value, without copying the name for each of its parts."""
+        try:
+            self._add_list(name[: self._longest_prefix], (value,), depth)
+        except ValidationError as error:
+            if error.code != "attribute.too_long":
+                raise
+            raise name_too_long_error(name, self._limits, error.path) from None
 
     def _add_other(self, name: str, value: Any, depth: int) -> None:
         """Handle a list, an out-of-range integer, or a scalar that needs conversion. Skip an added type name."""
@@ -156,7 +171,9 @@ class _Flattener:
             assert self._convert is not None, f"{type(value)} in a record whose format has none"
             self._append(name, self._convert(value, f"$.{name}"))
 
-    def _add_list(self, name: str, values: Iterable[Any], depth: int) -> None:
+    def _add_list(self, name: str, values: Sequence[Any], depth: int) -> None:
+        previous: dict[str, Any] = {}
+        is_long = len(values) > _LONG_LIST
         for value in values:
             kind = type(value)
             if kind is str or kind is float or kind is bool or (kind is int and INT64_MIN <= value <= INT64_MAX):
@@ -164,7 +181,10 @@ class _Flattener:
             elif kind is dict:
                 if depth >= self._depth:
                     raise self._too_deep(name)
-                self.add_members(name + ".", value, depth + 1)
+                if value is not previous:  # Protobuf messages share their default values, which add nothing again
+                    new = {key: one for key, one in value.items() if one is not previous.get(key)} if is_long else value
+                    self.add_members(name + ".", new, depth + 1)
+                    previous = value
             elif value is not None:
                 self._add_other(name, value, depth)
 

@@ -7,7 +7,8 @@ a dot counts as nesting: ``{"a.b": 1, "a.c": 2}`` has one object at ``a``.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any, Final
+from itertools import accumulate
+from typing import Any, Final, TypeAlias
 
 from tocsin.schemas.expression import SELF
 from tocsin.schemas.functions.record_types import TYPE, TypeName, add_types
@@ -117,7 +118,7 @@ def _group_members(objects: Iterable[Document]) -> dict[str, list[Any]]:
 
 def parents_of(name: str) -> list[str]:
     """Return the paths that a dotted name is below, shortest first."""
-    return [name[:dot] for dot, character in enumerate(name) if character == "."] if "." in name else []
+    return list(accumulate(name.split(".")[:-1], lambda path, step: f"{path}.{step}")) if "." in name else []
 
 
 def is_array(value: Any) -> bool:
@@ -201,22 +202,35 @@ def _drop_nulls(fields: list[Any]) -> list[Any]:
     return [field for field in fields if field is not None]
 
 
+_Prefix: TypeAlias = "str | tuple[_Prefix, str]"
+"""The start of a dotted name. It is joined only for a value, because a name without any can be of any length."""
+
+
+def _join(prefix: _Prefix) -> str:
+    steps = []
+    while not isinstance(prefix, str):
+        prefix, step = prefix
+        steps.append(f"{step}.")
+    return prefix + "".join(reversed(steps))
+
+
 def attributes_of(element: Document) -> dict[str, tuple[Value, ...]]:
     """Flatten an element. The limits were enforced when its whole record was decoded."""
     found: dict[str, list[Value]] = {}
     types: dict[str, list[str]] = {}
-    pending = [("", element)]
+    pending: list[tuple[_Prefix, Document]] = [("", element)]
     for prefix, fields in pending:
         for key, value in fields.items():
-            for item in items_of(value):
-                if type(item) is TypeName:
-                    types.setdefault(prefix + key, []).append(item)
-                elif isinstance(item, _VALUE_TYPES):
-                    found.setdefault(prefix + key, []).append(item)
-                elif isinstance(item, dict):
-                    pending.append((f"{prefix}{key}.", item))
-                elif isinstance(item, TwoValues):
-                    found.setdefault(prefix + key, []).extend(item)
+            for item in items_of(value) if isinstance(value, (list, tuple)) else (value,):
+                if isinstance(item, dict):
+                    if item:
+                        pending.append(((prefix, key), item))
+                elif isinstance(item, (*_VALUE_TYPES, TypeName, TwoValues)):
+                    prefix = prefix if isinstance(prefix, str) else _join(prefix)
+                    if type(item) is TypeName:
+                        types.setdefault(prefix + key, []).append(item)
+                    else:
+                        found.setdefault(prefix + key, []).extend(item if isinstance(item, TwoValues) else (item,))
     attributes = {
         name: (values[0],) if len(values) == 1 else distinct_values(values)
         for name, values in found.items()

@@ -7,6 +7,7 @@ range. ``docs/avro-protobuf.md`` has the tables of conversions.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from google.protobuf.descriptor import FieldDescriptor
@@ -42,20 +43,33 @@ class _Forms(NamedTuple):
 
 def message_fields(message: Any) -> dict[str, Any]:
     """Return a message's fields by name. A field that cannot be unset has its default value, such as 0."""
-    return _fields(message, ATTRIBUTE_FORMS)
+    return dict(_fields(message, ATTRIBUTE_FORMS))
 
 
 def exact_fields(message: Any) -> dict[str, Any]:
     """Like `message_fields`, with the values of `tocsin.schemas.codecs.event_bodies`."""
-    return _fields(message, EXACT_FORMS)
+    return dict(_fields(message, EXACT_FORMS))
 
 
 def _fields(message: Any, forms: _Forms) -> dict[str, Any]:
-    return {
-        field.name: _field_value(field, getattr(message, field.name), forms)
-        for field in message.DESCRIPTOR.fields
-        if not field.has_presence or message.HasField(field.name)
-    }
+    """Convert only the fields that were sent. All empty messages of a type share a result, which must not change."""
+    sent = {one.name: _field_value(one, value, forms) for one, value in message.ListFields() if not one.is_extension}
+    defaults = _default_fields(message.DESCRIPTOR, tuple(sent))
+    return defaults | sent if sent else defaults
+
+
+@lru_cache(1024)
+def _default_fields(descriptor: Any, sent: tuple[str, ...]) -> dict[str, Any]:
+    """Return the fields that a message has, in the order of the schema. Default values are the same in all forms."""
+    fields: dict[str, Any] = {}
+    for field in descriptor.fields:
+        if field.name in sent:
+            fields[field.name] = None
+        elif is_repeated(field):
+            fields[field.name] = _field_value(field, (), ATTRIBUTE_FORMS)
+        elif not field.has_presence:
+            fields[field.name] = _single_value(field, field.default_value, ATTRIBUTE_FORMS)
+    return fields
 
 
 def _field_value(field: Any, value: Any, forms: _Forms) -> Any:

@@ -146,6 +146,16 @@ def test_the_indexes_select_the_message_and_an_empty_one_has_its_defaults(regist
     assert ProtobufEventDecoder(registry).decode(value, schema_header=header).attributes == attributes
 
 
+def test_many_messages_that_share_their_defaults_keep_all_of_their_values(registry):
+    lines = [{}, {}, {"count": 7}, {"count": 7}, {"part": "x"}] * 300
+    value, _ = serialized(registry, message_class("Order")(lines=lines))
+    event = ProtobufEventDecoder(registry).decode(value)
+    assert (event.attributes["lines.part"], event.attributes["lines.count"]) == (("", "x"), (0, 7))
+    found = event.document()["lines"]
+    assert found == [{"part": "", "count": 0} | line for line in lines]
+    assert found[0] is found[1]
+
+
 def test_a_damaged_protobuf_record_is_rejected_or_valid(registry):
     good, _ = serialized(registry, order())
     decoder, rng, codes = ProtobufEventDecoder(registry), random.Random(1), set()

@@ -15,7 +15,7 @@ from tocsin.index.engines.block.translation.evaluators.formula_batches import Fo
 from tocsin.index.engines.block.translation.functions.recipes import Recipe, compile_recipe
 from tocsin.index.engines.block.translation.functions.text_steps import UNACCENT, VARIANT_STEPS
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, Results, projection_of, triggers_of
-from tocsin.index.events.any_field import group_by_depth, with_fields
+from tocsin.index.events.any_field import group_by_depth, iterate_fields, with_fields
 from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.derivations import Family, families
 from tocsin.index.events.derived_columns import is_interpreted, iter_columns, paired_columns
@@ -131,8 +131,8 @@ def _of_fields(ordinals: Mapping[str, int]) -> Evaluator:
     def run(block: EventBlock, events: Int64s, results: Results) -> None:
         chosen = block.select(events, prefixes)
         if is_too_large(chosen, len(groups) + len(chosen.field_blocks)):
-            for group in groups:
-                add(with_fields(chosen.take(np.arange(1)), group), events, results)  # a copy, whose cache is dropped
+            for copied in iterate_fields(chosen, groups):
+                add(copied, events, results)
         else:
             add(with_fields(chosen, prefixes), events, results)
 
