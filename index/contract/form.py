@@ -47,7 +47,7 @@ KINDS = 22
 RECORD_MARK = b"m"
 """The type letter of a record leaf. Other values are encoded by `tocsin.index.primitives.columns.terms.value_bytes`."""
 
-COMPILER_VERSION = 4
+COMPILER_VERSION = 5
 """Increment it whenever a subscription compiles to another form, or a form changes its meaning.
 
 Segments with another version are compiled again when they merge.

@@ -12,8 +12,9 @@ tree is still right, because its leading conjuncts follow from the leaf.
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
+import msgspec
 from msgspec.structs import replace
 
 from tocsin.schemas.expression import (
@@ -39,11 +40,15 @@ from tocsin.schemas.semantics.logic.attribute_names import (
 from tocsin.schemas.semantics.logic.flat_tree import conjuncts, iterate_tests
 from tocsin.schemas.traits import Evaluation, Reads
 
+MAX_NESTED_BYTES: Final = 2**16
+"""An ``element`` around a larger one is not rewritten, because each level would index all of that one again."""
+
 
 def can_flatten(leaf: Element) -> bool:
     """Return whether the condition can be expressed with the dotted names below the path.
 
-    That excludes ``*``, tests of the structure of ``@``, and paths that may lie outside of a record's value.
+    That excludes ``*``, tests of the structure of ``@``, paths that may lie outside of a record's value, and
+    more than `MAX_NESTED_BYTES` of inner elements.
     """
     return _Names.of(leaf).can_flatten
 
@@ -74,7 +79,11 @@ class _Names(NamedTuple):
     @classmethod
     def of(cls, leaf: Element) -> _Names:
         reads_self = False
+        nested_bytes = 0
         for test in iterate_tests(leaf.where):
+            nested_bytes += len(msgspec.msgpack.encode(test)) if type(test) is Element else 0
+            if nested_bytes > MAX_NESTED_BYTES:
+                return cls(False, True)
             for attribute in inputs_of(test).values():
                 if attribute == SELF and test.traits.reads is Reads.STRUCTURE:
                     return cls(False, True)

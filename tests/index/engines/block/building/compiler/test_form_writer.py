@@ -16,7 +16,13 @@ from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.expression import Or, Range
 from tocsin.schemas.records import Event, Subscription
 
-DIGESTS = {1: "d78339b27d17a16c", 2: "97c4fc257c8a4e09", 3: "f3815a2401ce288c", 4: "2bbd7182b0ff6e15"}
+DIGESTS = {
+    1: "d78339b27d17a16c",
+    2: "97c4fc257c8a4e09",
+    3: "f3815a2401ce288c",
+    4: "2bbd7182b0ff6e15",
+    5: "2bbd7182b0ff6e15",
+}
 """The digest of the examples' form under each version. Add a line for a new version; edit one only to add examples."""
 
 RECORDS = [
