@@ -75,6 +75,13 @@ class Limits(msgspec.Struct, frozen=True, kw_only=True):
             "are not checked again."
         ),
     ] = 5_000
+    work: Annotated[
+        Annotated[int, Meta(ge=1)],
+        Meta(
+            description="Maximum estimated work of compiling a filter's patterns and converting an imported query, in "
+            "steps of about a microsecond. Stored subscriptions are not checked again."
+        ),
+    ] = 2_500_000
 
 
 DEFAULT_LIMITS = Limits()
@@ -89,6 +96,7 @@ NO_LIMITS = Limits(
     attribute_length=INT64_MAX,
     label_bytes=INT64_MAX,
     cost=INT64_MAX,
+    work=INT64_MAX,
 )
 """Every limit at its highest permitted value, for decoding records that were accepted under unknown settings."""
 

@@ -108,7 +108,8 @@ def to_subscription(
     if source == "event_pattern" and mode == "all" and (cached := _import_cached(members, limits)) is not None:
         expression, magnitude = cached
     elif source in ("event_pattern", "bool_query"):
-        expression, warnings = _import(members, limits)
+        with CostMeter(limits):
+            expression, warnings = _import(members, limits)
     elif members.filter is not None:
         expression, magnitude = _parse(members.filter, limits, mode)
     assert expression is not None

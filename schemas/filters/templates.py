@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from lark import Token
 from msgspec.structs import asdict, replace
@@ -18,6 +18,10 @@ from tocsin.schemas.values import Number
 
 Reader: TypeAlias = Callable[[Sequence[str]], Any]
 """Returns the value of a field, given the literals of a predicate."""
+
+
+_MAX_READERS: Final = 1_000
+"""A predicate with more literals is parsed each time, because its readers would be several times its size."""
 
 
 class Template(NamedTuple):
@@ -66,7 +70,7 @@ def parse_template(shape: str, literals: Sequence[str]) -> Template | None:
     """
     lists = {place for place, literal in enumerate(literals) if literal[0] == "("}
     short = [f"({next(LIST_ITEM.finditer(one))[0]})" if one[0] == "(" else one for one in literals]
-    template = _parse_text(_join(shape, short), lists)
+    template = _parse_text(_join(shape, short), lists, len(literals))
     if template is None or not lists or (lists.isdisjoint(template.fixed) and not template.fields.get("weights")):
         return template
     return Template(parse_with_conditions(_join(shape, literals))[0], {}, [], tuple(range(len(literals))))
@@ -77,11 +81,13 @@ def _join(shape: str, literals: Sequence[str]) -> str:
     return MARKER.sub(lambda _: next(remaining), shape)
 
 
-def _parse_text(text: str, lists: Collection[int]) -> Template | None:
+def _parse_text(text: str, lists: Collection[int], count: int) -> Template | None:
     sample, conditions = parse_with_conditions(text)
     leaf = sample.arg if isinstance(sample, Not) else sample
     if isinstance(leaf, And | Or | Not):
         return None
+    if count > _MAX_READERS:
+        return Template(sample, {}, [], tuple(range(count)))
     slots, fields = _Slots(text, lists), asdict(leaf)
     readers = []
     if leaf.traits.conditions is None and conditions[0].is_verbatim:

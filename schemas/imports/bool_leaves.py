@@ -17,7 +17,7 @@ from tocsin.schemas.imports.bool_places import convert_box, convert_distance
 from tocsin.schemas.imports.bool_presence import allow_omitted, has_value
 from tocsin.schemas.imports.bool_texts import TextSearch, check_terms
 from tocsin.schemas.imports.bool_values import as_text, equals_any, in_range, unquote_exactly
-from tocsin.schemas.imports.lucene_patterns import re2_pattern
+from tocsin.schemas.imports.lucene_patterns import check_pattern, re2_pattern
 from tocsin.schemas.imports.parts import (
     combine,
     escape_for_glob,
@@ -70,8 +70,11 @@ def convert_leaf(name: str, body: dict[str, Any], path: str, context: Context | 
     if name in _OPTIONS_BESIDE_FIELD or not isinstance(found, dict):
         found = {"query" if "query" in known else "value": found, **beside}
     options = read_options(found, known, path)
-    readings = (context or Context()).readings(fields[0], path)
-    return combine(Or, [allow_omitted(field, build(field, options, path, inner), path) for field, inner in readings])
+    context = context or Context()
+    readings = context.readings(fields[0], path)
+    test = combine(Or, [allow_omitted(field, build(field, options, path, inner), path) for field, inner in readings])
+    context.leaves.add(test, path)
+    return test
 
 
 def _options_beside_field(name: str, body: Options) -> Options:
@@ -171,7 +174,9 @@ def _regexp(field: Field, options: Options, path: str, context: Context) -> Expr
                 path,
             )
             break
-    return Matches(field.terms, ("(?i)" if ignore_case else "") + f"(?s:{pattern})")
+    test = Matches(field.terms, ("(?i)" if ignore_case else "") + f"(?s:{pattern})")
+    check_pattern(test, path)
+    return test
 
 
 def _pattern(field: Field, found: Any, path: str, context: Context) -> str:
@@ -206,7 +211,7 @@ def _full_text(query: Query | None, minimum: Any, options: Options, path: str, c
     match_all = get_choice(options, "zero_terms_query", ("all", "none"), "none", path) == "all"
     if query is None:
         return And(()) if match_all else Or(())
-    return apply_boost(to_expression(query, path, minimum), weight)
+    return apply_boost(to_expression(query, path, minimum), None if weight is None else (weight,))
 
 
 def _weight(options: Options, path: str, context: Context) -> float | None:

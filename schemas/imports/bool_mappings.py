@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from bisect import bisect_left
+from collections import ChainMap
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, NamedTuple
+from itertools import takewhile
+from operator import itemgetter
+from typing import Any, Final, NamedTuple, TypeVar, cast
 
 from tocsin.schemas.expression import Attribute, Derive
 from tocsin.schemas.filters.like import literal_glob
 from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.functions.texts import glob_regex
 from tocsin.schemas.functions.words import prepare
+from tocsin.schemas.imports.bool_clauses import LeafCount
 from tocsin.schemas.imports.bool_settings import IndexSettings
 from tocsin.schemas.imports.parts import (
     TypeMismatch,
@@ -18,9 +23,12 @@ from tocsin.schemas.imports.parts import (
     expect_string,
     expect_strings,
     next_depth,
+    spend,
+    spend_copies,
     unsupported_error,
 )
-from tocsin.schemas.limits import describe_value
+from tocsin.schemas.limits import DEFAULT_LIMITS, NO_LIMITS, describe_value
+from tocsin.schemas.validation.cost import active_meter
 
 _TYPES: Final = {
     "keyword": "keyword constant_keyword wildcard flattened flat_object",
@@ -49,6 +57,11 @@ _REPRODUCED_OPTIONS: Final[dict[str, tuple[str | None, ...]]] = {
 
 _METADATA_FIELDS: Final = ("_id", "_index", "_routing", "_type", "_ignored", "_tier", "_all", "_missing_")
 _OFF: Final = (False, "false")
+
+_NAME_STEPS: Final = 5
+"""The work of testing a pattern on a name, or of resolving a name."""
+
+Result = TypeVar("Result")
 
 
 class Field(NamedTuple):
@@ -94,7 +107,7 @@ class Field(NamedTuple):
     @property
     def label(self) -> str:
         """The name in quotes, for messages."""
-        name = f"{self.name}.*".lstrip(".") if self.is_below else self.name
+        name = f"{self.name:.60}.*".lstrip(".") if self.is_below else self.name[:60]
         return f"{name!r:.60}"
 
     @property
@@ -108,6 +121,10 @@ class Field(NamedTuple):
     def is_flattened(self) -> bool:
         """Whether the field is an object whose values are all indexed as keywords."""
         return self.options.get("type") in ("flattened", "flat_object")
+
+    def as_keyword(self) -> Field:
+        """Return a flattened field as one of its values."""
+        return self._replace(options=ChainMap({"type": "keyword"}, cast("dict[str, Any]", self.options)))
 
     def normalise(self, term: str) -> str:
         """Spell a term of a query as `terms` would. On a text field, one with a capital stays and finds nothing."""
@@ -136,29 +153,55 @@ class Context:
         Whether boosts become weights. Nothing scores inside `Element` and `AtLeast`.
     ambiguities
         Collects a message and a path for each part that may mean something else in Elasticsearch.
+    leaves
+        Counts the leaves that are converted so far.
     """
 
     fields: Mapping[str, Field] = field(default_factory=dict)
     nested: str = ""
     scored: bool = True
     ambiguities: list[tuple[str, str]] = field(default_factory=list)
+    leaves: LeafCount = field(default_factory=LeafCount)
+    _known: dict[tuple[str, ...], Any] = field(default_factory=dict)
 
     @property
     def default_fields(self) -> Sequence[str]:
         """The names or patterns that a query string searches by default."""
         return self.fields.default_fields if isinstance(self.fields, IndexFields) else IndexFields.default_fields
 
+    def recall(self, key: tuple[str, ...], compute: Callable[[], Result]) -> Result:
+        """Compute a fact about the mapping once for all clauses."""
+        if key not in self._known:
+            self._known[key] = compute()
+        return cast(Result, self._known[key])
+
+    def with_prefix(self, prefix: str) -> list[str]:
+        """Return the names of the fields that have a prefix, in the order of the mapping."""
+        ordered = self.recall(("sorted",), lambda: sorted((name, place) for place, name in enumerate(self.fields)))
+        following = map(ordered.__getitem__, range(bisect_left(ordered, (prefix, 0)), len(ordered)))
+        found = sorted(takewhile(lambda one: one[0].startswith(prefix), following), key=itemgetter(1))
+        spend(len(found) / 8)
+        return [name for name, _ in found]
+
     def select(self, pattern: str) -> list[str]:
         """Return the names of the fields with searchable values that a pattern with ``*`` selects."""
-        regex = glob_regex("*".join(map(literal_glob, pattern.split("*"))))
-        return [
-            name
-            for name, found in self.fields.items()
-            if found.kind not in ("object", "nested")
-            and found.is_searchable
-            and self.can_see(found)
-            and full_match(regex, name)
-        ]
+        names = self.recall(("select", self.nested, pattern), lambda: self._select(pattern.split("*")))
+        spend(_NAME_STEPS * len(names) + sum(map(len, names)) / 100)
+        return names
+
+    def _select(self, texts: list[str]) -> list[str]:
+        regex, longest = glob_regex("*".join(map(literal_glob, texts))), max(texts, key=len)
+        names = self.recall(("prefix", texts[0]), lambda: self.with_prefix(texts[0]))
+        spend(len(names) / 8 + sum(map(len, names)) / 1000)
+        names = [name for name in names if longest in name]
+        names = [name for name in names if self._has_values(self.fields[name])]
+        spend(_NAME_STEPS * len(names) + sum(map(len, names)) / 100)
+        if names:
+            active_meter().compile(regex)
+        return [name for name in names if full_match(regex, name)]
+
+    def _has_values(self, found: Field) -> bool:
+        return found.kind not in ("object", "nested") and found.is_searchable and self.can_see(found)
 
     def can_see(self, found: Field) -> bool:
         """Return whether a field is indexed in the current document, and not only in another nested one."""
@@ -173,8 +216,8 @@ class Context:
                 names.append(name)
             elif kind not in _TERMLESS_KINDS:
                 self.note_ambiguity(
-                    f"{pattern!r:.60} leaves out {name!r:.60}, because Tocsin cannot search the type {kind!r:.40}; "
-                    "name the fields to search",
+                    f"{pattern!r:.60} leaves out {name!r:.60}, because Tocsin cannot search the type "
+                    f"{str(kind)[:40]!r}; name the fields to search",
                     path,
                 )
         return names
@@ -255,15 +298,18 @@ class Context:
         options = self.fields[nested].options
         if options.get("include_in_root") and not self.nested:
             return True
-        parents = (name for name in _parents(nested) if name in self.fields)
-        outer = next((self.fields[name].nested for name in parents), "")
-        return bool(options.get("include_in_parent")) and (outer == self.nested or self._included(outer))
+        if not options.get("include_in_parent"):
+            return False
+        spend(1)
+        parents = (self.fields[name].nested for name in _parents(nested) if name in self.fields)
+        outer = self.recall(("outer", nested), lambda: next(parents, ""))
+        return outer == self.nested or self._included(outer)
 
     def _flattened_key(self, name: str) -> Field | None:
         parent = next((self.fields[parent] for parent in _parents(name) if parent in self.fields), None)
         if parent is None or not parent.is_flattened:
             return None
-        return parent._replace(name=name, options={**parent.options, "type": "keyword"})
+        return parent.as_keyword()._replace(name=name)
 
 
 def _parents(name: str) -> Iterator[str]:
@@ -306,15 +352,25 @@ def read_mapping(mapping: Any, path: str) -> IndexFields:
 
 def _fields(properties: Any, parent: Field, path: str, depth: int) -> Iterator[tuple[str, Field]]:
     depth = next_depth(depth, path)
-    for step, definition in expect_object(properties, path).items():
+    for step, definition in _children(properties, parent.name, path):
         name, place = f"{parent.name}.{step}" if parent.name else step, f"{path}.{step:.40}"
         found = _field(name, definition, parent, place)
         if found.kind == "nested":
             found = found._replace(nested=name)
         yield name, found
-        for suffix, variant in expect_object(found.options.get("fields", {}), place).items():
+        for suffix, variant in _children(found.options.get("fields", {}), name, place):
             yield f"{name}.{suffix}", _field(name, variant, parent, f"{place}.fields.{suffix:.40}")
         yield from _fields(found.options.get("properties", {}), found, f"{place}.properties", depth)
+
+
+def _children(definitions: Any, parent: str, path: str) -> Iterable[tuple[str, Any]]:
+    """Return the definitions below a name, or none if it is far too long for any event, since each would copy it."""
+    limit = active_meter().limits.attribute_length
+    longest = 16 * max(DEFAULT_LIMITS.attribute_length, 0 if limit == NO_LIMITS.attribute_length else limit)
+    if not expect_object(definitions, path) or len(parent) > longest:  # a name can span several nested paths
+        return ()
+    spend_copies(parent, len(definitions), path)
+    return cast("dict[str, Any]", definitions).items()
 
 
 def _field(name: str, definition: Any, parent: Field, path: str) -> Field:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import operator
-from typing import Final
+from typing import Final, NamedTuple
 
 from tocsin.schemas.expression import (
     And,
@@ -23,7 +23,8 @@ from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.functions.texts import glob_regex
 from tocsin.schemas.imports.bool_mappings import SCALAR_KINDS, Context, Field
 from tocsin.schemas.imports.bool_values import as_text
-from tocsin.schemas.imports.parts import combine, expect_scalar, unsupported_error
+from tocsin.schemas.imports.parts import combine, expect_scalar, spend, unsupported_error
+from tocsin.schemas.validation.cost import active_meter
 
 _MAX_LISTED_FIELDS: Final = 100
 """The most fields of an object to test one by one for the sake of rare values. Each adds leaves to the filter."""
@@ -61,29 +62,49 @@ def has_value(field: Field, path: str, context: Context) -> Expression:
     return Exists(Derive("to_number", field.attribute) if field.kind == "number" else field.attribute)
 
 
-def _any_below(parent: str, attribute: str, path: str, context: Context) -> Expression:
-    """Return the test for a value below an object, which has the full name ``parent``."""
-    prefix = f"{parent}." if parent else ""
-    fields = [field for name, field in context.fields.items() if f"{name}.".startswith(prefix)]
-    if not all(field.is_searchable and not (field.kind == "object" and field.is_closed) for field in fields):
-        return combine(Or, _mapped_values(prefix, path, context))
-    anything = Exists(Derive("fields", attribute))
+class _Survey(NamedTuple):
+    """The fields of an object.
+
+    ``is_open`` tells whether Elasticsearch indexes all values below it, and ``visible`` counts the fields that the
+    current document has. In a ``special`` field, a value may not count; ``is_ambiguous`` tells whether that is common.
+    """
+
+    is_open: bool
+    visible: int
+    special: list[Field]
+    is_ambiguous: bool
+
+
+def _survey(parent: str, prefix: str, context: Context) -> _Survey:
+    names = [parent] if parent and parent in context.fields else []
+    fields = [context.fields[name] for name in (*names, *context.with_prefix(prefix))]
+    spend(len(fields) / 2)
+    is_open = all(field.is_searchable and not (field.kind == "object" and field.is_closed) for field in fields)
+    visible = list(filter(context.can_see, fields))
     hidden = [
         field._replace(is_below=True) for field in fields if field.kind == "nested" and not context.can_see(field)
     ]
-    typed = [
-        field for field in fields if context.can_see(field) and (field.kind == "number" or field.ignores_malformed)
-    ]
-    if not parent or not (hidden or typed):
+    typed = [field for field in visible if field.kind == "number" or field.ignores_malformed]
+    return _Survey(is_open, len(visible), hidden + typed, bool(hidden) or any(one.ignores_malformed for one in typed))
+
+
+def _any_below(parent: str, attribute: str, path: str, context: Context) -> Expression:
+    """Return the test for a value below an object, which has the full name ``parent``."""
+    prefix = f"{parent}." if parent else ""
+    below = context.recall(("below", context.nested, parent), lambda: _survey(parent, prefix, context))
+    if not below.is_open:
+        return combine(Or, _mapped_values(prefix, path, context))
+    anything = Exists(Derive("fields", attribute))
+    if not parent or not below.special:
         return anything
-    if sum(map(context.can_see, fields)) > _MAX_LISTED_FIELDS:
-        if hidden or any(field.ignores_malformed for field in typed):
+    if below.visible > _MAX_LISTED_FIELDS:
+        if below.is_ambiguous:
             context.note_ambiguity(
                 f"{parent!r:.60} has too many fields to leave out nested or malformed values; name the fields", path
             )
         return anything
     # A field that the mapping lacks counts too. It can be told from these fields only where they are absent.
-    absent = [NotExists(field._replace(name=context.relative(field.name, path)).attribute) for field in hidden + typed]
+    absent = [NotExists(field._replace(name=context.relative(field.name, path)).attribute) for field in below.special]
     return combine(Or, [*_mapped_values(prefix, path, context), And((anything, *absent))])
 
 
@@ -104,6 +125,7 @@ def allow_omitted(field: Field, test: Expression, path: str) -> Expression:
     if field.options.get("type") != "constant_keyword" or field.options.get("value") is None:
         return test
     constant = as_text(expect_scalar(field.options["value"], path))
+    spend(len(constant) / 100, path)
     return Or((test, NotExists(field.name))) if _holds(test, constant, path) else test
 
 
@@ -122,7 +144,8 @@ def _holds(test: Expression, text: str, path: str) -> bool:
         case StartsWith(_, prefix, ignore_case):
             return text.lower().startswith(prefix.lower()) if ignore_case else text.startswith(prefix)
         case Glob(_, pattern, ignore_case):
-            return full_match("(?i)" * ignore_case + glob_regex(pattern), text)
+            active_meter().compile(regex := "(?i)" * ignore_case + glob_regex(pattern))
+            return full_match(regex, text)
         case Matches(_, pattern):
             return full_match(pattern, text)
     raise unsupported_error("this query is not supported on a constant_keyword field; use term", path)

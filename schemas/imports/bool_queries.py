@@ -20,8 +20,9 @@ from tocsin.schemas.imports.bool_presence import convert_exists
 from tocsin.schemas.imports.elastalert import as_json, unwrap_filter
 from tocsin.schemas.imports.parts import combine, expect_object, expect_string, next_depth, unsupported_error
 from tocsin.schemas.imports.query_strings.queries import QUERIES
-from tocsin.schemas.limits import describe_value
+from tocsin.schemas.limits import DEFAULT_LIMITS, describe_value
 from tocsin.schemas.validation.check import check_expression
+from tocsin.schemas.validation.cost import CostMeter
 
 CLAUSES: Final = ("must", "filter", "should", "must_not", "minimum_should_match")
 
@@ -53,9 +54,10 @@ def from_bool_query(query: Any, mapping: Any = None, strict: bool = False) -> Ex
     AmbiguousQueryWarning
         For each part that was converted by a guess.
     """
-    context = Context({} if mapping is None else read_mapping(mapping, "mapping"))
-    expression, messages = convert_query(query, context, strict, "$")
-    check_expression(expression)
+    with CostMeter(DEFAULT_LIMITS):
+        context = Context({} if mapping is None else read_mapping(mapping, "mapping"))
+        expression, messages = convert_query(query, context, strict, "$")
+        check_expression(expression)
     for message in messages:
         warnings.warn(message, AmbiguousQueryWarning, stacklevel=2)
     return expression
@@ -138,7 +140,9 @@ def _nested(body: dict[str, Any], path: str, context: Context, depth: int) -> Ex
 
 
 def _exists(body: dict[str, Any], path: str, context: Context, depth: int) -> Expression:
-    return convert_exists(expect_string(body.get("field"), path), path, context)
+    test = convert_exists(expect_string(body.get("field"), path), path, context)
+    context.leaves.add(test, path)
+    return test
 
 
 _QUERIES: Final[dict[str, tuple[Callable[[dict[str, Any], str, Context, int], Expression], tuple[str, ...]]]] = {

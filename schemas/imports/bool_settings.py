@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from tocsin.schemas.imports.parts import expect_object, expect_strings, next_depth
+from tocsin.schemas.imports.parts import expect_object, expect_strings, next_depth, spend_copies
+
+_MAX_PREFIX: Final = 1024
+"""No setting that matters has a longer name, which each setting below it would copy."""
 
 _REPRODUCED: Final[dict[str, tuple[dict[str, Any], ...]]] = {
     "analyzer": ({"type": "standard"}, {"tokenizer": "standard", "filter": ["lowercase"]}),
@@ -49,8 +52,9 @@ class IndexSettings:
 
 
 def _flatten(settings: Any, prefix: str, path: str, depth: int) -> Iterator[tuple[str, Any]]:
-    for name, value in expect_object(settings, path).items():
+    spend_copies(prefix, len(expect_object(settings, path)), path)
+    for name, value in settings.items():
         if isinstance(value, dict):
-            yield from _flatten(value, f"{prefix}{name}.", path, next_depth(depth, path))
+            yield from _flatten(value, f"{prefix}{name}."[:_MAX_PREFIX], path, next_depth(depth, path))
         else:
             yield prefix + name, value

@@ -10,7 +10,7 @@ import regex
 
 from tocsin.schemas.expression import And, Contains, Expression, Keywords, Near, Or, StartsWith
 from tocsin.schemas.functions.texts import split_words
-from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query, any_of
+from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query, any_of, collect_tests
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
 from tocsin.schemas.imports.bool_values import (
     as_text,
@@ -74,7 +74,8 @@ class TextSearch:
             is_prefix = prefix and field.kind == "keyword"
             return self.prefix(field, as_text(value)) if is_prefix else self.whole_value(field, value)
         self._check_name(field, as_text(value))
-        tests = [self.term(field, term, value if len(terms) == 1 else None) for term in terms]
+        written = value if len(terms) == 1 else None
+        tests = collect_tests((self.term(field, term, written) for term in terms), self.path)
         if prefix and terms:
             tests[-1] = self.prefix(field, terms[-1])
         return [Clause(self.occur, test) for test in tests] if len(tests) > 1 else next(iter(tests), None)

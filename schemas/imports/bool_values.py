@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from tocsin.schemas.expression import Attribute, Cidr, Derive, Expression, In, Or, Range
 from tocsin.schemas.functions.addresses import address_key, covering_networks, parse_network
+from tocsin.schemas.imports.bool_clauses import collect_tests
 from tocsin.schemas.imports.bool_dates import check_absolute, date_range, looks_like_date
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
 from tocsin.schemas.imports.parts import TypeMismatch, combine, expect_network, unsupported_error
@@ -51,7 +52,7 @@ def equals_any(field: Field, values: Sequence[Value], weight: float | None, path
     if field.kind is None:
         return _unmapped_equals_any(field, values, weight, path, context)
     if field.kind == "date":
-        return combine(Or, [date_range(field, {"ge": value, "le": value}, {}, path) for value in values])
+        return combine(Or, _on_dates(field, values, path))
     if field.kind == "ip":
         return Cidr(field.attribute, tuple(expect_network(value, path) for value in values))
     if field.kind == "number":
@@ -65,6 +66,10 @@ def equals_any(field: Field, values: Sequence[Value], weight: float | None, path
     return combine(
         Or, [_in(field.terms, texts, weight), *([_in(field.attribute, unquoted, weight)] if unquoted else [])]
     )
+
+
+def _on_dates(field: Field, dates: Sequence[Value], path: str) -> list[Expression]:
+    return collect_tests((date_range(field, {"ge": date, "le": date}, {}, path) for date in dates), path)
 
 
 def _equals_number(field: Field, values: Sequence[Value], weight: float | None, path: str) -> Expression:
@@ -89,7 +94,7 @@ def _unmapped_equals_any(
     for kind, (first, *_) in guessed.items():
         note_two_readings(field, first, kind, path, context)
     tests = [_in(field.attribute, [*values, *(one for value in values for one in unquote_term(value))], weight)]
-    tests.extend(date_range(field, {"ge": date, "le": date}, {}, path) for date in guessed.get("date", ()))
+    tests += _on_dates(field, guessed.get("date", ()), path)
     if "ip" in guessed:
         tests.append(equals_any(field._replace(kind="ip"), guessed["ip"], None, path, context))
     return combine(Or, tests)

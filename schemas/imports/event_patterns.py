@@ -12,9 +12,10 @@ from typing import Any, Final, get_args
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.imports.event_matchers import Dialect, convert_alternatives
 from tocsin.schemas.imports.event_scopes import Choice, Condition, Part, TreeBuilder
-from tocsin.schemas.imports.parts import expect_object, next_depth, unsupported_error
-from tocsin.schemas.limits import describe_value
+from tocsin.schemas.imports.parts import expect_object, next_depth, spend_copies, unsupported_error
+from tocsin.schemas.limits import DEFAULT_LIMITS, describe_value, name_too_long_error
 from tocsin.schemas.validation.check import check_expression
+from tocsin.schemas.validation.cost import CostMeter, active_meter
 
 DIALECTS: Final[tuple[Dialect, ...]] = get_args(Dialect)
 
@@ -37,14 +38,15 @@ def from_event_pattern(pattern: Any, dialect: Dialect = "eventbridge") -> Expres
     ValidationError
         ``import.unsupported`` with the path of the unsupported part, or a code of `tocsin.schemas.validation.check`.
     """
-    expression = convert_pattern(pattern, expect_dialect(dialect, ""), "$")
-    check_expression(expression)
+    with CostMeter(DEFAULT_LIMITS):
+        expression = convert_pattern(pattern, expect_dialect(dialect, ""), "$")
+        check_expression(expression)
     return expression
 
 
 def convert_pattern(pattern: Any, dialect: Dialect, path: str) -> Expression:
     """Convert the pattern at ``path`` like `from_event_pattern`, but leave the validation of the tree to the caller."""
-    return TreeBuilder(dialect, path).build(read_parts(pattern, (), dialect, path, 0))
+    return TreeBuilder(dialect, path).build_pattern(read_parts(pattern, (), dialect, path, 0))
 
 
 def expect_dialect(found: Any, path: str) -> Dialect:
@@ -61,10 +63,14 @@ def read_parts(pattern: Any, parents: tuple[str, ...], dialect: Dialect, path: s
     if pattern == {}:
         raise unsupported_error("the pattern is empty; name at least one attribute", path)
     parts: list[Part] = []
-    for name, found in expect_object(pattern, path).items():
+    limits = active_meter().limits
+    spend_copies(path, len(expect_object(pattern, path)), path)
+    for name, found in pattern.items():
         place = f"{path}.{name:.40}"
         steps = (*parents, *name.split("."))
         next_depth(len(steps) - 1, place)
+        if len(name) > limits.attribute_length and max(map(len, steps)) > limits.attribute_length:
+            raise name_too_long_error(name, limits, place)  # some attribute would contain that step
         if found == []:
             raise unsupported_error("the list is empty; list at least one value, or remove the field", place)
         if name == "$or" and isinstance(found, list):

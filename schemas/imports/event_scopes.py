@@ -21,7 +21,9 @@ from typing import Any, Final, NamedTuple
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Element, Expression, Or
 from tocsin.schemas.imports.event_matchers import Dialect, convert_alternatives
-from tocsin.schemas.imports.parts import combine, next_depth
+from tocsin.schemas.imports.parts import combine, next_depth, spend, spend_copies
+from tocsin.schemas.validation.check import too_many_leaves
+from tocsin.schemas.validation.cost import active_meter
 
 MAX_REPEATED: Final = 100_000
 """The number of characters of a pattern that expansion may repeat. Expansion can take exponential time."""
@@ -65,6 +67,12 @@ class TreeBuilder:
         self._path = path
         self.repeated = 0
 
+    def build_pattern(self, parts: list[Part]) -> Expression:
+        """Return the tree of a whole pattern, unless its names alone exceed ``limits.leaves``."""
+        if len({one.steps for one in _conditions(parts)}) > (limits := active_meter().limits).leaves:
+            raise too_many_leaves(limits, self._path)
+        return self.build(parts)
+
     def build(self, parts: list[Part], level: int = 0, depth: int = 0) -> Expression:
         """Return the conjunction of the parts, inside the element selected by the first ``level`` name steps."""
         depth = next_depth(depth, self._path)
@@ -73,8 +81,10 @@ class TreeBuilder:
     def _group(self, parts: list[Part], level: int, depth: int) -> Expression:
         if len(parts) == 1 and isinstance(parts[0], Condition):
             steps, alternatives, path = parts[0]
-            return convert_alternatives(".".join(steps[level:]), alternatives, path, self._dialect)
+            spend_copies(name := ".".join(steps[level:]), 1, self._path)
+            return convert_alternatives(name, alternatives, path, self._dialect)
         conditions = _conditions(parts)
+        spend(sum(len(one.steps) for one in conditions) / 20, self._path)  # each level reads those below it
         shared = _shared_parents(conditions)
         if len(parts) > 1 and shared > level and not any(_ABSENT in one.alternatives for one in conditions):
             return self._element(parts, level, shared, depth)
@@ -88,7 +98,7 @@ class TreeBuilder:
         latest: list[Part] = list({one.steps: one for one in conditions}.values())
         if len(latest) < len(conditions):
             return self.build(latest, level, depth)
-        ordered = sorted(conditions, key=lambda one: ".".join(one.steps))
+        ordered = sorted(conditions, key=self._full_name)
         outside = list(takewhile(lambda one: len(one.steps) == level + 1 or not _values(one), ordered))
         if outside:  # they select no element, and no condition before them does
             inside: list[Part] = [*ordered[len(outside) :]]
@@ -99,6 +109,10 @@ class TreeBuilder:
             branches: list[list[Part]] = [[first._replace(alternatives=one)] for one in (_values(first), [_ABSENT])]
             return self._expand([], branches, [*rest], level, depth)
         return self._element(latest, level, _shared_parents(conditions), depth)
+
+    def _full_name(self, condition: Condition) -> str:
+        spend_copies(name := ".".join(condition.steps), 1, self._path)
+        return name
 
     def _element(self, parts: list[Part], level: int, shared: int, depth: int) -> Expression:
         return Element(".".join(parts[0].conditions[0].steps[level:shared]), self.build(parts, shared, depth))

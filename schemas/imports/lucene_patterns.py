@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.functions.patterns import compile_pattern
+from tocsin.schemas.expression import Matches
 from tocsin.schemas.imports.parts import unsupported_error
+from tocsin.schemas.validation.cost import active_meter
 
 _PIECE: Final = re.compile(
     r"""(?P<atom>\\[^a-zA-Z]|[^\\|()\[{?*+.~&@\#<>"])
@@ -53,10 +54,12 @@ def re2_pattern(pattern: str, path: str) -> str:
     Raises
     ------
     ValidationError
-        ``import.unsupported``, or ``pattern.syntax`` if RE2 rejects the translation.
+        ``import.unsupported``, or ``pattern.syntax`` for unbalanced parentheses. `check_pattern` finds other
+        mistakes.
     """
     parts: list[str] = []
     before = ""
+    level = 0
     for found in _pieces(_PIECE, pattern, "at character {} of the expression", path):
         kind = str(found.lastgroup)
         if _misplaced(kind, before):
@@ -67,14 +70,22 @@ def re2_pattern(pattern: str, path: str) -> str:
             )
         parts.append(_translate(found, path))
         before = kind
+        if level >= 0:
+            level += (kind == "opened") - (kind == "closed")
     if before == "either":
         raise unsupported_error("the expression ends with |; add an alternative, or () for the empty string", path)
     whole = "".join(parts)
+    if level:
+        check_pattern(Matches("", whole), path)
+    return whole
+
+
+def check_pattern(leaf: Matches, path: str) -> None:
+    """Compile a pattern within the limits on cost and work, and report an error at its place in the query."""
     try:
-        compile_pattern(whole)
+        active_meter().add(leaf)
     except ValidationError as error:
         raise ValidationError(error.code, error.message, path) from None
-    return whole
 
 
 def _pieces(known: re.Pattern[str], text: str, where: str, path: str) -> Iterator[re.Match[str]]:

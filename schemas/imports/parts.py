@@ -11,10 +11,13 @@ from tocsin.schemas.expression import And, Attribute, EndsWith, Expression, Glob
 from tocsin.schemas.functions.addresses import parse_network
 from tocsin.schemas.limits import describe_value
 from tocsin.schemas.validation.common import check_number, check_weight
+from tocsin.schemas.validation.cost import active_meter
 from tocsin.schemas.values import Value
 
 MAX_DEPTH: Final = 100
 """The maximum nesting depth of an imported filter. The importers are recursive."""
+
+_COPIED_BYTES_PER_STEP: Final = 100
 
 LOG_SOURCE_PARTS: Final = ("product", "category", "service")
 """The fields that describe the log source of a Sigma rule."""
@@ -91,6 +94,16 @@ def next_depth(depth: int, path: str) -> int:
             "expression.too_deep", f"the filter is nested deeper than {MAX_DEPTH} levels; flatten it", path
         )
     return depth + 1
+
+
+def spend(steps: float, path: str = "") -> None:
+    """Charge ``limits.work`` for work that multiplies two parts of a record, such as its terms and its fields."""
+    active_meter().spend(steps, "use fewer clauses, fewer fields or shorter names, or split it", path)
+
+
+def spend_copies(text: str, count: int, path: str) -> None:
+    """Charge for copies of a name or a path before they are made."""
+    spend(len(text) * (1 if text.isascii() else 4) * count / _COPIED_BYTES_PER_STEP, path)
 
 
 def combine(connective: type[And | Or], args: Sequence[Expression]) -> Expression:

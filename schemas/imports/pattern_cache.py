@@ -79,8 +79,8 @@ class PatternCache:
 
     def _convert_field(self, key: bytes, name: str, value: Any) -> _Field:
         builder, meter = TreeBuilder(self._dialect, "$"), CostMeter(self._limits)
-        tree = builder.build(read_parts({name: value}, (), self._dialect, "$", 0))
         with meter:
+            tree = builder.build_pattern(read_parts({name: value}, (), self._dialect, "$", 0))
             leaves, magnitude = measure_expression(And((tree,)), self._limits)  # at its depth in the pattern
         field = _Field(tree, name.partition(".")[0], leaves, magnitude, meter.upper_bound, builder.repeated)
         if len(key) <= MAX_FIELD_BYTES:

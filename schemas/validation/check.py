@@ -9,10 +9,10 @@ import msgspec
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Element, Expression, Leaf, Not, Or
-from tocsin.schemas.limits import DEFAULT_LIMITS, Limits, format_number
+from tocsin.schemas.limits import DEFAULT_LIMITS, NO_LIMITS, Limits, format_number
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.validation.common import check_weight
-from tocsin.schemas.validation.cost import CostMeter, bound_cost
+from tocsin.schemas.validation.cost import CostMeter, active_meter, is_free
 from tocsin.schemas.validation.leaves import check_leaf
 from tocsin.schemas.validation.modes import check_mode
 from tocsin.schemas.validation.output_topic import check_topic_name
@@ -140,33 +140,28 @@ def measure_expression(expression: Expression, limits: Limits, mode: Mode = "all
 def validate_predicate(predicate: Expression, limits: Limits, mode: Mode) -> ValidatedTree:
     """Validate a leaf or a negated leaf, and return its shares of the limits on a whole tree."""
     leaf: Any = predicate.arg if type(predicate) is Not else predicate
-    if leaf.traits.conditions is not None:
-        with (meter := CostMeter(limits)):
-            leaves, magnitude = _check_tree(predicate, limits, "$", mode)
-        return ValidatedTree(predicate, leaves, magnitude, meter.upper_bound)
-    return ValidatedTree(predicate, 1, check_leaf(leaf, limits, mode), bound_cost(leaf, limits))
+    if is_free(leaf):
+        return ValidatedTree(predicate, 1, check_leaf(leaf, limits, mode))
+    with (meter := CostMeter(limits)):
+        leaves, magnitude = _check_tree(leaf if leaf.traits.conditions is None else predicate, limits, "$", mode)
+    return ValidatedTree(predicate, leaves, magnitude, meter.upper_bound)
 
 
 def _check_tree(expression: Expression, limits: Limits, path: str, mode: Mode | None) -> tuple[int, float]:
     """Validate a tree; return its number of leaves and the sum of its weight magnitudes, 1 for an omitted weight."""
     count, total = 0, 0.0
-    meter = CostMeter.for_limits(limits)
-    for count, (node, trail, is_inner) in enumerate(_leaves(expression, limits, path), 1):
-        if count > limits.leaves:
-            raise ValidationError(
-                "expression.too_many_leaves",
-                f"the expression has more than {limits.leaves:,} predicates (setting limits.leaves); combine values of "
-                "the same attribute into one list, or split the subscription",
-                format_path(trail, path),
-            )
-        try:
-            if is_inner:
-                _check_no_weight(node)
-            total += check_leaf(node, limits, "all" if is_inner else mode)
-            if meter is not None:
-                meter.add(node)
-        except ValidationError as error:
-            raise ValidationError(error.code, error.message, format_path(trail, path) + error.path) from None
+    with (meter := active_meter(limits)):
+        for count, (node, trail, is_inner) in enumerate(_leaves(expression, limits, path), 1):
+            if count > limits.leaves:
+                raise too_many_leaves(limits, format_path(trail, path))
+            try:
+                if is_inner:
+                    _check_no_weight(node)
+                total += check_leaf(node, limits, "all" if is_inner else mode)
+                if meter.limits.cost < NO_LIMITS.cost:
+                    meter.add(node, is_whole=False)  # the leaves inside come next, once their depth is checked
+            except ValidationError as error:
+                raise ValidationError(error.code, error.message, format_path(trail, path) + error.path) from None
     return count, total
 
 
@@ -178,6 +173,16 @@ def _check_no_weight(leaf: Leaf) -> None:
                 'nothing inside "any … where" or "at least" scores; remove the weight',
                 f".{field}",
             )
+
+
+def too_many_leaves(limits: Limits, path: str) -> ValidationError:
+    """Return the error for an expression that exceeds ``limits.leaves``."""
+    return ValidationError(
+        "expression.too_many_leaves",
+        f"the expression has more than {limits.leaves:,} predicates (setting limits.leaves); combine values of the "
+        "same attribute into one list, or split the subscription",
+        path,
+    )
 
 
 def inner_too_deep(path: str) -> ValidationError:

@@ -124,7 +124,7 @@ def check_values(values: tuple[Value, ...], limits: Limits, cure: str) -> None:
     """Validate a list of values and each number in it; ``cure`` is as in `check_list`."""
     check_list(values, limits, ".values", "value", cure)
     for index, value in enumerate(values):
-        if not isinstance(value, str):
+        if not isinstance(value, str) and not INT64_MIN <= value <= INT64_MAX:  # true for NaN too
             check_number(value, f".values[{index}]")
 
 

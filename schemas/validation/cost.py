@@ -1,7 +1,7 @@
-"""The estimated cost of evaluating a subscription on one event, and its limit ``limits.cost``.
+"""The estimated cost of a subscription on one event (``limits.cost``), and the work to read it (``limits.work``).
 
-The unit is an ordinary regular expression on 1 KB of text, about 10 microseconds. Predicates that the index looks up,
-such as equalities, ranges and keywords, are free.
+The unit of cost is an ordinary regular expression on 1 KB of text, about 10 microseconds. Predicates that the index
+looks up, such as equalities, ranges and keywords, are free.
 
 The constants rest on these CPU times of ``PatternSet.matching`` on 1,000 random lower-case letters and spaces::
 
@@ -18,17 +18,20 @@ The constants rest on these CPU times of ``PatternSet.matching`` on 1,000 random
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextvars import ContextVar
+from contextvars import ContextVar, Token
+from functools import lru_cache
 from typing import Any, Final
 
+from tocsin.schemas.bounded_cache import BoundedCache
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import And, Attribute, Derive, Expression, Glob, Leaf, Matches, Near, Not, Or
+from tocsin.schemas.expression import And, Derive, Expression, Glob, Leaf, Matches, Near, Not, Or
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.functions.texts import glob_ignoring_case, glob_regex
 from tocsin.schemas.limits import NO_LIMITS, Limits
 from tocsin.schemas.predicates import PREDICATES, conditions_of, inputs_of
 from tocsin.schemas.traits import Evaluation
 from tocsin.schemas.validation.partial_matches import count_partial_matches
+from tocsin.schemas.validation.pattern_work import estimate_work
 
 INSTRUCTIONS_PER_UNIT: Final = 500
 """The size of an RE2 program that costs one unit. Size determines the time to compile a pattern, and its memory."""
@@ -45,6 +48,11 @@ _INSTRUCTIONS_PER_PARTIAL_MATCH: Final = 16
 _INDEXED: Final = frozenset(kind for kind, traits in PREDICATES.items() if traits.evaluation is Evaluation.LOOKUP)
 """The leaves that cost only the functions of their attribute. Any other kind of leaf costs at least one unit."""
 
+_SIMPLIFY_PATTERNS: Final = "use fewer or shorter patterns, and replace long repetitions such as a{0,800} with a*"
+
+_program_sizes: Final = BoundedCache[str, int](2**23)
+"""Validation asks for a size several times, and re2 caches only 128 patterns. The capacity is in characters."""
+
 _ACTIVE: ContextVar[CostMeter | None] = ContextVar("cost_meter", default=None)
 
 
@@ -57,12 +65,16 @@ class CostMeter:
     Attributes
     ----------
     upper_bound
-        A bound on `cost` that is quick to compute. Patterns are analysed only if it exceeds the limit.
+        A bound on `cost` that is quick to compute. Patterns are analysed only if it exceeds the limit. It includes
+        the work in proportion, so parts whose bounds add up to at most ``limits.cost`` are within both limits.
     """
 
     def __init__(self, limits: Limits = NO_LIMITS) -> None:
         self.upper_bound = 0.0
+        self.limits = limits
         self._limit = limits.cost
+        self._work = 0.0
+        self._tokens: list[Token[CostMeter | None]] = []
         self._seen: set[object] = set()
         self._functions = self._others = 0
         self._pending: list[tuple[str, int]] = []
@@ -70,19 +82,32 @@ class CostMeter:
         self._worst_pattern = (0.0, "")
 
     def __enter__(self) -> None:
-        self._token = _ACTIVE.set(self)
+        self._tokens.append(_ACTIVE.set(self))
 
     def __exit__(self, *error: object) -> None:
-        _ACTIVE.reset(self._token)
+        _ACTIVE.reset(self._tokens.pop())
 
-    @staticmethod
-    def for_limits(limits: Limits) -> CostMeter | None:
-        """Return the meter that validation must charge, or None if the cost is not limited."""
-        meter = _ACTIVE.get() or CostMeter(limits)
-        return meter if meter._limit < NO_LIMITS.cost else None
+    def spend(self, steps: float, remedy: str, path: str = "") -> None:
+        """Add work before it is done, or raise ``subscription.too_costly``."""
+        self._work += steps
+        self.upper_bound += steps / self.limits.work * self._limit
+        if self._work > self.limits.work:
+            raise ValidationError(
+                "subscription.too_costly",
+                f"reading the subscription takes more than {self.limits.work:,} steps (setting limits.work); {remedy}",
+                path,
+            )
 
-    def add(self, expression: Expression) -> None:
-        """Add the cost of a leaf or of a whole tree.
+    def compile(self, pattern: str) -> int:
+        """Return the size of a pattern's program. Raise as `spend` and `compile_pattern` do."""
+        if self.limits.work < NO_LIMITS.work and self._is_new((pattern,)):
+            self.spend(estimate_work(pattern, self.limits.work - self._work), _SIMPLIFY_PATTERNS)
+        return _program_sizes.get(pattern) or _program_sizes.put(
+            pattern, compile_pattern(pattern).programsize, 100 + len(pattern)
+        )
+
+    def add(self, expression: Expression, is_whole: bool = True) -> None:
+        """Add the cost of a valid tree, or without ``is_whole`` that of a valid leaf, but not of the leaves inside it.
 
         Raises
         ------
@@ -97,7 +122,7 @@ class CostMeter:
                     continue
                 stack.append(node.attribute)
             else:
-                stack += self._charge(node)
+                stack += [part for part in self._charge(node) if is_whole or type(part) is Derive]
             if self.upper_bound > self._limit and self.cost() > self._limit:
                 raise ValidationError(
                     "subscription.too_costly",
@@ -113,8 +138,9 @@ class CostMeter:
             self._patterns += cost
             self._worst_pattern = max(self._worst_pattern, (cost, pattern))
         self._pending.clear()
-        self.upper_bound = self._patterns + self._functions + self._others
-        return self.upper_bound
+        total = self._patterns + self._functions + self._others
+        self.upper_bound = total + self._work / self.limits.work * self._limit
+        return total
 
     def describe(self) -> str:
         """Return the largest part of the cost, and how to reduce it."""
@@ -154,16 +180,11 @@ class CostMeter:
         return [*[one for one in inputs_of(node).values() if type(one) is Derive], *conditions_of(node)]
 
     def _charge_pattern(self, leaf: Matches | Glob) -> None:
-        try:
-            pattern = _regex(leaf)
-            key: tuple[Attribute, str] = (leaf.attribute, pattern)
-            if not self._is_new(key):
-                return
-            size = compile_pattern(pattern).programsize
-        except ValidationError:  # nested in a leaf, and not validated yet; the validator reports it with its path
-            return
-        self._pending.append((pattern, size))
-        self.upper_bound += _pattern_cost(size, size)
+        pattern = regex_of(leaf)
+        if self._is_new((leaf.attribute, pattern)):
+            size = self.compile(pattern)
+            self._pending.append((pattern, size))
+            self.upper_bound += _pattern_cost(size, size)
 
     def _is_new(self, key: object) -> bool:
         is_new = key not in self._seen
@@ -171,13 +192,14 @@ class CostMeter:
         return is_new
 
 
-def bound_cost(leaf: Leaf, limits: Limits) -> float:
-    """Return an upper bound on the cost of one leaf. Raise as `CostMeter.add` does."""
-    if type(leaf) in _INDEXED and type(leaf.attribute) is str:  # type: ignore[union-attr]
-        return 0.0
-    meter = CostMeter(limits)
-    meter.add(leaf)
-    return meter.upper_bound
+def active_meter(limits: Limits = NO_LIMITS) -> CostMeter:
+    """Return the meter of the enclosing ``with`` block, or else a new one."""
+    return _ACTIVE.get() or CostMeter(limits)
+
+
+def is_free(leaf: Leaf) -> bool:
+    """Return whether a leaf costs nothing."""
+    return type(leaf) in _INDEXED and type(leaf.attribute) is str  # type: ignore[union-attr]
 
 
 def _identity(leaf: Leaf) -> object:
@@ -192,7 +214,9 @@ def _pattern_cost(size: int, partial_matches: float) -> float:
     return 1 + size / INSTRUCTIONS_PER_UNIT + PARTIAL_MATCH_COST * partial_matches
 
 
-def _regex(leaf: Matches | Glob) -> str:
+@lru_cache(8)
+def regex_of(leaf: Matches | Glob) -> str:
+    """Return the regular expression in the form in which it is matched, case-folded or not."""
     if isinstance(leaf, Matches):
         return leaf.pattern
     return glob_ignoring_case(leaf.pattern)[0] if leaf.ignore_case else glob_regex(leaf.pattern)

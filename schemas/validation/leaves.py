@@ -32,8 +32,7 @@ from tocsin.schemas.expression import (
 from tocsin.schemas.functions.addresses import network_bounds, parse_network
 from tocsin.schemas.functions.derived import TIME_OF_DAY, USE_AGE
 from tocsin.schemas.functions.instants import parse_instant
-from tocsin.schemas.functions.patterns import compile_pattern
-from tocsin.schemas.functions.texts import fold, glob_ignoring_case, glob_regex, keyword_problem
+from tocsin.schemas.functions.texts import fold, keyword_problem
 from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.limits import Limits, describe_value
 from tocsin.schemas.records import Mode
@@ -51,6 +50,7 @@ from tocsin.schemas.validation.common import (
     check_weights,
     get_bounds,
 )
+from tocsin.schemas.validation.cost import active_meter, regex_of
 from tocsin.schemas.validation.record_leaves import check_record_leaf
 from tocsin.schemas.values import ValueKey, value_key
 
@@ -216,22 +216,9 @@ def _check_version(leaf: Version, limits: Limits) -> None:
         check_order(lower, upper, version_key)
 
 
-def _check_matches(leaf: Matches, limits: Limits) -> None:
-    _check_pattern(leaf.pattern)
-
-
-def _check_glob(leaf: Glob, limits: Limits) -> None:
-    """Validate a glob pattern in the form in which it is matched, case-folded or not."""
+def _check_pattern(leaf: Matches | Glob, limits: Limits) -> None:
     try:
-        pattern = glob_ignoring_case(leaf.pattern)[0] if leaf.ignore_case else glob_regex(leaf.pattern)
-    except ValidationError as error:
-        raise ValidationError(error.code, error.message, ".pattern") from None
-    _check_pattern(pattern)
-
-
-def _check_pattern(pattern: str) -> None:
-    try:
-        compile_pattern(pattern)
+        active_meter(limits).compile(regex_of(leaf))
     except ValidationError as error:
         raise ValidationError(error.code, error.message, ".pattern") from None
 
@@ -282,9 +269,9 @@ def _check_keywords(leaf: Keywords, limits: Limits) -> float:
         _split_remedy("has any", "or") if leaf.all is None else _split_remedy("has all", "and"),
     )
     analyser = "words" if check_stemming(leaf.attribute, leaf.prefix) else None
-    for index, word in enumerate(words):
+    for word in dict.fromkeys(words):
         if (problem := keyword_problem(word, analyser)) is not None:
-            raise ValidationError("keywords.token", f"{word!r:.60} {problem}", f"{path}[{index}]")
+            raise ValidationError("keywords.token", f"{word!r:.60} {problem}", f"{path}[{words.index(word)}]")
     return check_weights(words, leaf.weights, _word_key)
 
 
@@ -301,13 +288,13 @@ _CHECKS: Final[dict[type, Callable[[Any, Limits], float | None]]] = {
     ContainsAll: _check_contains_all,
     Within: _check_set,
     EqualsSet: _check_set,
-    Matches: _check_matches,
+    Matches: _check_pattern,
     StartsWith: _check_text,
     EndsWith: _check_text,
     StartsWithAny: _check_texts,
     EndsWithAny: _check_texts,
     Contains: _check_text,
-    Glob: _check_glob,
+    Glob: _check_pattern,
     Version: _check_version,
     Cidr: _check_cidr,
     Keywords: _check_keywords,

@@ -18,6 +18,7 @@ from tocsin.schemas.imports.parts import (
     expect_strings,
     expect_weight,
     get_flag,
+    spend,
     unsupported_error,
 )
 from tocsin.schemas.imports.query_strings.lucene_syntax import escape_query_string, parse_query_string
@@ -68,6 +69,7 @@ def _read_search(options: Options, operator: str, path: str, context: Context) -
     if "default_field" in options:
         names = {expect_string(options["default_field"], path): 1.0}
     else:
+        spend(0 if fields else len(context.default_fields) / 2, path)
         names = dict(_read_field(written, path) for written in fields or context.default_fields)
     is_required = get_choice(options, operator, ("and", "or"), "or", path) == "and"
     is_lenient = get_flag(options, "lenient", path) if "lenient" in options else "*" in names

@@ -18,12 +18,17 @@ from tocsin.schemas.imports.bool_mappings import Field
 from tocsin.schemas.imports.bool_presence import allow_omitted, convert_exists, has_value
 from tocsin.schemas.imports.bool_texts import TextSearch, check_terms
 from tocsin.schemas.imports.bool_values import as_text, guess_kind, in_range, is_ordered, unquote
-from tocsin.schemas.imports.parts import TypeMismatch, unsupported_error
+from tocsin.schemas.imports.parts import TypeMismatch, spend, unsupported_error
 from tocsin.schemas.limits import MAX_LEAVES, describe_value
 from tocsin.schemas.values import Value
 
 TYPES: Final = ("best_fields", "most_fields", "cross_fields", "phrase", "phrase_prefix", "bool_prefix")
 """The ways to search several fields for a text."""
+
+_TEST_STEPS: Final = 15
+"""The work of converting a short text for one more field."""
+
+_WORD_END: Final = re.compile("[^0-9A-Za-z]")
 
 
 class Target(NamedTuple):
@@ -73,7 +78,7 @@ class Search:
     def text(self, value: Value, minimum: object = None) -> Query | None:
         """Return the query for a text, or None if it has no terms. ``minimum`` counts the terms in each field."""
         if self.type in ("phrase", "phrase_prefix"):
-            return self._each(lambda field, texts: texts.phrase(field, value, self.slop, self.type != "phrase"))
+            return self._each(value, lambda field, texts: texts.phrase(field, value, self.slop, self.type != "phrase"))
         if self.type == "cross_fields":
             return self._across_fields(value, minimum)
 
@@ -87,7 +92,7 @@ class Search:
                 )
             return query if query is None or minimum is None else to_expression(query, texts.path, minimum)
 
-        return self._each(convert)
+        return self._each(value, convert)
 
     def lacks_terms(self, value: Value) -> bool:
         """Return whether a text has no terms in one of the fields. A phrase is one term of a keyword field."""
@@ -97,7 +102,7 @@ class Search:
 
     def phrase(self, text: str, slop: int | None) -> Query | None:
         """Return the query for a text in quotes."""
-        return self._each(lambda field, texts: texts.phrase(field, text, self.slop if slop is None else slop))
+        return self._each(text, lambda field, texts: texts.phrase(field, text, self.slop if slop is None else slop))
 
     def prefix(self, text: str) -> Query | None:
         """Return the query for a term that ends with its only wildcard."""
@@ -108,27 +113,29 @@ class Search:
                 return texts.match(field, text) if query is None else query  # warns of a text without words
             return self._pattern("prefix", field, texts, text, normalise(text))
 
-        return self._each(convert)
+        return self._each(text, convert)
 
     def wildcard(self, pattern: str) -> Query | None:
         """Return the query for a term with wildcards and its escapes."""
         lowered = re.sub(r"(?s)\\.|([^\\]+)", lambda part: part[1].lower() if part[1] else part[0], pattern)
-        return self._each(lambda field, texts: self._pattern("wildcard", field, texts, pattern, lowered))
+        return self._each(pattern, lambda field, texts: self._pattern("wildcard", field, texts, pattern, lowered))
 
     def regexp(self, pattern: str) -> Query | None:
         """Return the query for a regular expression. Only an analyser that the query names changes its case."""
         pattern = pattern.lower() if self.texts.is_analysed else pattern
-        return self._each(lambda field, texts: self._pattern("regexp", field, texts, pattern, pattern))
+        return self._each(pattern, lambda field, texts: self._pattern("regexp", field, texts, pattern, pattern))
 
     def range(self, bounds: Mapping[str, str]) -> Query | None:
         """Return the query for a range, given its bounds by their names in `Range`."""
-        return self._each(lambda field, texts: self._range(field, texts, bounds))
+        return self._each("".join(bounds.values()), lambda field, texts: self._range(field, texts, bounds))
 
     def exists(self) -> Expression:
         """Return the test that one of the fields has a value."""
+        spend(_TEST_STEPS * (len(self.names) - 1), self.texts.path)
         tests = [convert_exists(name, self.texts.path, self.texts.context) for name in self.names]
         self._charge(sum(len(test.args) + 1 if isinstance(test, Or) else 1 for test in tests))
-        return any_of(tests)
+        self.texts.context.leaves.add(test := any_of(tests), self.texts.path)
+        return test
 
     def has_local_date(self) -> bool:
         """Return whether the only field is a date field, and the query gives a time zone."""
@@ -138,9 +145,9 @@ class Search:
         """Return a query with a boost, which has no effect where nothing scores."""
         return boost_query(query, factor if self.texts.context.scored else 1)
 
-    def _each(self, convert: Callable[[Field, TextSearch], Query | None]) -> Query | None:
+    def _each(self, value: Value, convert: Callable[[Field, TextSearch], Query | None]) -> Query | None:
         """Return the query that one of the fields must satisfy, or None if no field has one."""
-        targets = self._targets()
+        targets = self._targets_for(value)
         queries = [query for target in targets if (query := self._one(target, convert)) is not None]
         if len(queries) == 1 or (targets and not queries):
             return next(iter(queries), None)
@@ -154,6 +161,7 @@ class Search:
                 raise
             query = Or(())
         self._charge(len(query) if isinstance(query, list) else 1)
+        self.texts.context.leaves.add(query or [], self.texts.path)
         if query is not None and not isinstance(query, list):
             query = allow_omitted(target.field, query, self.texts.path)
         return query if query is None or target.boost == 1 else self.boost(query, target.boost)
@@ -166,6 +174,15 @@ class Search:
                 "the query has too many combinations of a term and a field; name fewer fields, or split it",
                 self.texts.path,
             )
+
+    def _targets_for(self, value: Value) -> list[Target]:
+        """Return the targets, and charge for converting a value for all but the first."""
+        targets, text = self._targets(), as_text(value)
+        analysed = sum(self.texts.is_analysed or one.field.kind in (None, "text") for one in targets[1:])
+        word_ends = len(_WORD_END.findall(text)) if analysed else 0
+        repeated = len(targets[1:]) * (_TEST_STEPS + len(text) / 20) + 2 * analysed * word_ends
+        spend(repeated + len(self.names) / 10, self.texts.path)
+        return targets
 
     def _targets(self) -> list[Target]:
         key = tuple(self.names.items())
@@ -186,14 +203,14 @@ class Search:
         for one in context.expand(name, path) if "*" in name else [name]:
             for found, inner in context.readings(one, path):
                 if found.is_flattened:
-                    found = found._replace(is_below=True, options={**found.options, "type": "keyword"})
+                    found = found.as_keyword()._replace(is_below=True)
                 yield Target(found, replace(self.texts, context=inner), boost)
 
     def _across_fields(self, value: Value, minimum: object) -> Query | None:
         """Search the fields that have the same analyser as if they were one."""
         groups: dict[bool | None, list[Target]] = {}
         terms: dict[bool | None, Sequence[Value]] = {}
-        for target in self._targets():
+        for target in self._targets_for(value):
             found = target.texts.analyse(target.field, value)
             key = None if found is None else (target.field.kind == "keyword" and not self.texts.is_analysed)
             groups.setdefault(key, []).append(target)

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.index.golden import DATA, PREFIX
 from tests.support.index.sharding import write_segments
-from tocsin import Matcher, TocsinError, set_analyser
+from tocsin import Limits, Matcher, TocsinError, ValidationError, set_analyser
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.segments.manifest import latest
 from tocsin.index.tools import live
@@ -52,6 +52,19 @@ def test_refresh_notices_a_rebuilt_index_with_the_same_version_number(tmp_path):
     publish(tmp_path, "b")
     matcher.refresh()
     assert matched(matcher) == "b"
+
+
+def test_a_stored_subscription_stays_although_it_exceeds_the_limit_on_work(tmp_path):
+    text, matcher = "a matches 'z{0,800}'", Matcher()
+    matcher.add("kept", text)
+    matcher.save(tmp_path / "first")
+    loaded = Matcher.load(tmp_path / "first", limits=Limits(work=1_000))
+    with pytest.raises(ValidationError, match=r"limits\.work"):
+        loaded.add("new", text)
+    loaded.add("other", "a = 1")
+    loaded.save(tmp_path / "merged")
+    opened = Matcher.open(tmp_path / "merged", limits=Limits(work=1_000))
+    assert [match.id for match in opened.match({"a": "zz"})] == ["kept"]
 
 
 def test_the_index_of_a_job_is_never_written(tmp_path):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import msgspec
 import pytest
 from hypothesis import given
@@ -122,7 +124,8 @@ PIECES = [*"ab.*+?|()^$é", "[a-m]", "[^a]", "{3}", "{2,40}", "{,2}", r"\d", r"\
 @given(st.lists(st.sampled_from(PIECES), max_size=12).map("".join))
 def test_quick_bound_is_never_below_the_cost(pattern):
     meter = CostMeter()
-    meter.add(Matches("t", pattern))
+    with suppress(ValidationError):  # the pattern is malformed
+        meter.add(Matches("t", pattern))
     bound = meter.upper_bound
     assert 0 <= meter.cost() <= bound
 
