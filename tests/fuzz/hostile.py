@@ -12,6 +12,7 @@ from typing import Any
 
 import fastavro
 
+from tests.fuzz import costly
 from tocsin.schemas.codecs.avro_codec import add_registry_prefix, encode_event_avro, encode_subscription_avro
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.json_event import decode_event
@@ -57,6 +58,15 @@ TREES = (
         "args": [{"op": "range", "attribute": "d", "ge": 10, "lt": 20.5}, {"op": "exists", "attribute": "x.y"}],
     },
     {"op": "cidr", "attribute": "ip", "networks": ["10.0.0.0/8", "2001:db8::/32"]},
+    {"op": "element", "attribute": "legs", "where": {"op": "matches", "attribute": "to", "pattern": "J.{1,2}"}},
+)
+OTHER_FIELDS = (
+    {"event_pattern": {"legs": {"to": [{"prefix": "J"}, None], "$or": [{"n": [1]}, {"m": [{"exists": False}]}]}}},
+    {
+        "bool_query": {"query_string": {"query": "(a:x OR b\\*:[1 TO 2])^2 AND _exists_:b AND a:/x.{2}/"}},
+        "mapping": {"properties": {"a": {"type": "keyword"}, "b": {"properties": {"c": {"type": "long"}}}}},
+    },
+    {**costly.in_until("any legs where (to = 'JFK')"), "scope": "tenant in ('a', 'b')"},
 )
 EXTRA = {"priority": 1.5, "labels": {"who": "traveller"}, "not_before": "2026-01-01T00:00:00Z"}
 
@@ -115,7 +125,7 @@ def valid_records() -> dict[str, tuple[bytes, ...]]:
     flights, nested = [_avro(FLIGHT, flight)], [_avro(LIST, {"value": 1, "next": {"value": 2, "next": None}})]
     return {
         "JSON event": EVENTS,
-        "JSON subscription": (*texts, *trees),
+        "JSON subscription": (*texts, *trees, *map(costly.encode, OTHER_FIELDS)),
         "filter": tuple(text.encode() for text in FILTERS),
         "Avro event": tuple(events),
         "Avro event of a schema file": tuple(flights),
@@ -244,7 +254,9 @@ def extreme_subscription(rng: random.Random) -> bytes:
     """Return a JSON subscription at or beyond the limits."""
     depth, count = _levels(rng), _many(rng)
     one, two = rng.choice(SCALARS), rng.choice(SCALARS)
-    kind = rng.randrange(9)
+    kind = rng.randrange(10)
+    if kind == 9:  # `tests.fuzz.growth` has the large ones
+        return costly.build(rng.choice(list(costly.FAMILIES)), rng.choice((1, 2, 9)))[0]
     if kind == 0:
         return json.dumps({"filter": extreme_filter(rng).decode(errors="replace")}).encode()
     if kind == 1:
