@@ -133,6 +133,8 @@ def items_of(value: Any, keeps_decimals: bool = False) -> list[Any]:
     """
     if not is_array(value):
         return [value]
+    if type(value) is list and not any(issubclass(kind, (list, tuple)) for kind in set(map(type, value))):
+        return value.copy()
     items: list[Any] = []
     pending: list[Any] = [value]
     while pending:
