@@ -7,7 +7,6 @@ import re
 import shutil
 import subprocess
 import sys
-from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
@@ -47,9 +46,9 @@ def java_home() -> Path:
     try:
         return _ask_home(_find())
     except TocsinError:
-        with suppress(TocsinError):
-            return _ask_home(FALLBACK)
-        raise
+        if not FALLBACK.exists():
+            raise
+    return _ask_home(FALLBACK)
 
 
 def _ask_home(java: Path) -> Path:

@@ -57,6 +57,14 @@ def test_the_java_of_the_virtual_environment_replaces_only_an_unusable_one(monke
     assert java.java_home() == (tmp_path if version == "21.0.1" else jdk)
 
 
+def test_a_failure_of_the_virtual_environments_java_is_named(monkeypatch, tmp_path, jdk):
+    _fake_java(jdk, "11.0.2")
+    monkeypatch.delenv("JAVA_HOME", raising=False)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(TocsinError, match=f"{jdk.name}/bin/java is Java 11"):
+        java.java_home()
+
+
 def test_the_home_of_a_shim_is_that_of_the_java_it_starts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     home = java.java_home()
     java.java_home.cache_clear()
