@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from enum import Enum
+from functools import lru_cache
 from typing import TypeAlias
 
 from tocsin.schemas.errors import ValidationError
@@ -25,6 +26,7 @@ Piece: TypeAlias = str | Wildcard
 _WILD = {"%": Wildcard.ANY, "_": Wildcard.ONE}
 
 
+@lru_cache(4)  # a rejected filter is parsed twice
 def like_leaf(pattern: str, escape: str) -> tuple[TextLeaf, str]:
     """Return the leaf type, and its text or pattern, that is equivalent to a LIKE pattern.
 

@@ -34,7 +34,7 @@ _UNICODE_CLASS: Final = r"\\[pP](?:\{\^?\w++\}|.)"
 _TOKEN: Final = re.compile(
     rf"""(?P<repeat>(?:[?*+]|\{{(?P<least>[0-9]{{1,4}})(?P<comma>,(?P<most>[0-9]{{1,4}})?)?\}})\??)
     |(?P<ignored>\(\?[imsU-]*+\)|\\Q\\E) | (?P<open>\((?:\?[imsU-]*+:|\?P?<\w++>)?) | (?P<close>\)) | (?P<either>\|)
-    |(?P<text>{_PLAIN}{{2,}}(?![?*+{{])) | \\Q(?P<quoted>.+?)(?:\\E|\Z)
+    |(?P<dots>\.{{2,}}(?![?*+{{])) | (?P<text>{_PLAIN}{{2,}}(?![?*+{{])) | \\Q(?P<quoted>.+?)(?:\\E|\Z)
     |\[\^?+\]?+(?>\[:\^?[a-z]++:\]|\\.|[^\]])*+\]?
     |{_UNICODE_CLASS} | \\x\{{\w++\}} | \\x.. | \\[0-7]{{1,3}} | \\?.""",
     re.VERBOSE | re.DOTALL,
@@ -67,6 +67,7 @@ class _Part:
         self.nodes += part.nodes
 
 
+@lru_cache(4)  # a rejected filter is parsed twice
 def estimate_work(pattern: str, limit: float) -> float:
     """Return the steps for any text, or infinity as soon as they exceed ``limit``."""
     steps = 0.0
@@ -97,6 +98,9 @@ def estimate_work(pattern: str, limit: float) -> float:
                 last.add(sequence)
                 choice, sequence = enclosing.pop()
                 steps += last.nodes * 3 / _PAIRS_PER_STEP  # they are copied into the enclosing group
+            elif kind == "dots":
+                last = _Part(".", nodes=len(token[0]))
+                steps += _NODE_STEPS * last.nodes
             else:
                 last = _Part(token[0] if kind is None else _repeated_character(token[kind]), nodes=1)
                 steps += _NODE_STEPS + (_class_steps(token[0], pattern) if kind is None and len(token[0]) > 2 else 0)
@@ -130,7 +134,9 @@ def _class_steps(atom: str, pattern: str) -> float:
     parts = _CLASS_PART.findall(atom)
     instructions = sum(_describe(name)[1] for name in {name for name, _, _ in parts if name})
     searches = sum(len(pattern) for _, _, unnamed in parts if unnamed) / (8 * _PAIRS_PER_STEP)
-    return instructions / 5 + searches + _CLASS_STEPS * sum(bool(name or wide) for name, wide, _ in parts)
+    ranges = len(set(atom)) + atom.count("\\x{")
+    quadratic = searches + ranges**2 / (30 * _PAIRS_PER_STEP)
+    return instructions / 5 + quadratic + _CLASS_STEPS * sum(bool(name or wide) for name, wide, _ in parts)
 
 
 def _repeated_character(text: str) -> str:

@@ -223,9 +223,9 @@ EVENTS: dict[str, Family] = {
         {"filter": "any a where (b contains 'x' or count(c) > 1)"},
         {"a": [{"b": "y", "𝄞" + "n" * 10 * n: [{"c": None}] * n}]},
     ),
-    "elements far down": lambda n: Case(
-        {"filter": "any a where (" * 8 + "b contains 'x'" + ")" * 8},
-        nest('{"a":[', [{"b": w} for w in words(n // 20)] + [{}] * n, "]}", 8),
+    "elements of an element": lambda n: Case(
+        {"filter": "any a where (any a where (b contains 'x'))"},
+        nest('{"a":[', [{"b": w} for w in words(n // 20)] + [{}] * n, "]}", 2),
     ),
 }
 

@@ -54,6 +54,7 @@ def record_calls(monkeypatch, owner, name):
         ("ranges ignoring case", 70_000),
         ("alternatives that extend others", 25_000),
         ("unnamed classes", 60_000),
+        ("characters of a class", 150_000),
         ("groups that are merged", 25_000),
     ],
 )
