@@ -197,8 +197,8 @@ def _with_family(family: str, schema: Schema) -> Schema:
     if logical == "decimal":
         copy["scale"] = _scale(schema)
     elif logical == "variable-decimal":  # its conversion needs the bytes, and the compiled scanner the converted fields
-        copy["convertedFields"] = copy["fields"]
-        copy["fields"] = [{"name": "scale", "type": "int"}, {"name": "value", "type": "bytes"}]
+        copy["fields"] = scale, value = [{"name": "scale", "type": "int"}, {"name": "value", "type": "bytes"}]
+        copy["convertedFields"] = [scale, value | {"type": _with_family(family, {"type": "bytes"})}]
     elif logical.startswith("timestamp"):
         copy["isLocal"] = logical != schema["logicalType"]
     return copy | {"logicalType": f"{family}-{logical}"} if (schema["type"], logical) in _FAMILIES[family] else copy
