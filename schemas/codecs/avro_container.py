@@ -56,14 +56,21 @@ class AvroContainerDecoder(AvroEventDecoder):
 
     def split(self, value: bytes, limits: Limits, schema_header: bytes | None = None) -> tuple[EventReader, bytes]:
         """Return the reader for a container's schema, and its record; raises like `decode`."""
-        for header in self._recent:
-            if value.startswith(header.text):
-                break
-        else:
-            header = self._read_header(value)
-            self._recent = [header, *self._recent[: RECENT_HEADERS - 1]]
+        header = self._find_header(value)
         data = _read_only_block(value, len(header.text))
         return header.reader, _inflate(data, limits) if header.is_deflated else data
+
+    def measure_inflated(self, value: bytes, limits: Limits) -> int:
+        """Return the size of a container's record if that must be inflated, and otherwise 0; raises like `decode`."""
+        return len(self.split(value, limits)[1]) if self._find_header(value).is_deflated else 0
+
+    def _find_header(self, value: bytes) -> _Header:
+        for header in self._recent:
+            if value.startswith(header.text):
+                return header
+        header = self._read_header(value)
+        self._recent = [header, *self._recent[: RECENT_HEADERS - 1]]
+        return header
 
     def _read_header(self, value: bytes) -> _Header:
         if not value.startswith(MAGIC):
@@ -93,7 +100,7 @@ def _parse(text: bytes) -> EventReader | str:
         return "it is nested too deeply"
     except Exception as error:  # fastavro raises several exception types for invalid schemas
         raise_if_interrupted(error)
-        return f"{error!s:.300}"
+        return f"{error!s:.300}".encode(errors="backslashreplace").decode()  # it can quote half a surrogate pair
 
 
 def _read_only_block(value: bytes, header_bytes: int) -> bytes:

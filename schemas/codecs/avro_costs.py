@@ -63,6 +63,8 @@ class _Surplus:
             key = VALUES_PER_BYTE * (kind == "map")
             if self.measure(schema["items" if kind == "array" else "values"], depth + 1) > key:
                 raise _too_costly(f"an item of one of its {kind}s")
+        if kind == "fixed" and (type(schema.get("size")) is not int or schema["size"] < 0):
+            raise ValueError(f"the size of {full_name(schema['name']):.80} is not a number of bytes")
         if kind == "record":
             surplus = self._measure_record(schema, depth)
         else:

@@ -246,9 +246,9 @@ def _ratify(run: MatchRun, answered: Answered, block: EventBlock) -> None:
 
 def _match_slices(run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
     """Decode and match a batch, one block at a time."""
-    size = min(EVENTS_PER_BLOCK, event_format(run.task.decoding, run.task.topic).max_block_size)
-    for start in range(0, batch.num_rows, size):
-        records = batch.slice(start, size)
+    split = event_format(run.task.decoding, run.task.topic).split_block
+    blocks = (batch.slice(start, EVENTS_PER_BLOCK) for start in range(0, batch.num_rows, EVENTS_PER_BLOCK))
+    for records in (part for block in blocks for part in split(block)):
         started = perf_counter_ns()
         decoded = decode_block(run.task, snapshot, records)
         has_tombstones = run.task.emit == "forward" and len(decoded.rows) + len(decoded.letters) < records.num_rows

@@ -14,20 +14,19 @@ from tocsin.index.events.decoding.scanners import Scanner, avro_scanner
 from tocsin.index.events.transcoding.body_writer import BodyWriter
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.schemas.codecs.avro_container import AvroContainerDecoder
 from tocsin.schemas.codecs.avro_schemas import AvroReader, EventReader
 from tocsin.schemas.codecs.event_bodies import encode_exactly
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.common.arrow_columns import to_list
 from tocsin.stream.kafka.formats.decoding import Decoding, avro_event_decoder
 from tocsin.stream.kafka.formats.record_headers import BatchHeaders
-from tocsin.stream.workers.event_formats.base import EventFormat, RecordGroup, SchemaHeaders
+from tocsin.stream.workers.event_formats.base import SCHEMAS_PER_BLOCK, EventFormat, RecordGroup, SchemaHeaders
 from tocsin.stream.workers.event_formats.schema_ids import group_by_schema_id
 
-INFLATED_BYTES_PER_BLOCK = 2**28
-"""A block has so few containers that they inflate to at most this size."""
-
-SCHEMAS_PER_BLOCK = 32
-"""The containers of further schemas are left to the reference decoder, because each scan has buffers of its own."""
+INFLATED_BYTES_PER_BLOCK = 2**21
+"""A block ends when its containers inflate to this size. A byte of a record can become 200 of Python objects."""
 
 
 class AvroSchema:
@@ -49,10 +48,10 @@ class AvroSchema:
 
     @cached_property
     def _writer(self) -> BodyWriter | None:
-        exact = self._reader.exact
         try:
+            exact = self._reader.exact
             return BodyWriter(*compile_schema(exact.schema, exact.named), pa.allocate_buffer)
-        except ValueError:
+        except (RecursionError, ValueError):
             return None
 
 
@@ -92,9 +91,17 @@ class RegistryAvroFormat(AvroFormat):
 class ContainerFormat(AvroFormat):
     """Avro containers of one record each."""
 
-    def __init__(self, decoding: Decoding) -> None:
-        super().__init__(decoding)
-        self.max_block_size = max(INFLATED_BYTES_PER_BLOCK // decoding.limits.record_bytes, 1)
+    _decoder: AvroContainerDecoder
+
+    def split_block(self, records: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
+        """Yield parts of about `INFLATED_BYTES_PER_BLOCK`. The size of a batch does not bound what it inflates to."""
+        start = size = 0
+        for stop, value in enumerate(to_list(records.column("value")), 1):
+            with suppress(TocsinError):
+                size += self._decoder.measure_inflated(value or b"", self.decoding.limits)
+            if size >= INFLATED_BYTES_PER_BLOCK or stop == records.num_rows:
+                yield records.slice(start, stop - start)
+                start, size = stop, 0
 
     def group_records(self, values: ByteRows, rows: Int64s, headers: SchemaHeaders) -> Iterator[RecordGroup]:
         """Yield a group for each schema, with the bare records as its values."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple, Protocol
@@ -16,6 +15,9 @@ from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.stream.base.common.arrow_columns import from_arrow
 from tocsin.stream.kafka.formats.decoding import Decoding, event_decoder
 from tocsin.stream.kafka.formats.record_headers import BatchHeaders
+
+SCHEMAS_PER_BLOCK = 64
+"""Each scan has buffers of its own, so further container schemas or Protobuf messages are left to the reference."""
 
 SchemaHeaders = Mapping[int, bytes | None]
 """The header with the schema id by row, for the records that have one."""
@@ -49,16 +51,17 @@ class EventFormat(ABC):
         The reference decoder.
     has_schema
         Whether ``job.include_event = true`` gives an event's attributes, and not its record.
-    max_block_size
-        The most records to decode at once.
     """
 
     has_schema = True
-    max_block_size = sys.maxsize
 
     def __init__(self, decoding: Decoding) -> None:
         self.decoding = decoding
         self.decode = event_decoder(decoding)
+
+    def split_block(self, records: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
+        """Yield the consecutive parts of a block that are small enough to be decoded at once."""
+        yield records
 
     def read_values(self, column: pa.Array) -> ByteRows:
         """Return the bytes that are decoded for each record."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cached_property, partial
+from itertools import islice
 from typing import Any
 
 import numpy as np
@@ -18,7 +19,7 @@ from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.kafka.formats.decoding import Decoding, protobuf_event_decoder
 from tocsin.stream.kafka.formats.record_headers import BatchHeaders
-from tocsin.stream.workers.event_formats.base import EventFormat, RecordGroup, SchemaHeaders
+from tocsin.stream.workers.event_formats.base import SCHEMAS_PER_BLOCK, EventFormat, RecordGroup, SchemaHeaders
 from tocsin.stream.workers.event_formats.schema_ids import Frame, group_by_schema_id
 
 
@@ -64,11 +65,12 @@ class ProtobufFormat(EventFormat):
 
     def group_records(self, values: ByteRows, rows: Int64s, headers: SchemaHeaders) -> Iterator[RecordGroup]:
         """Yield a group for each message that the registry has."""
-        for frame in group_by_schema_id(values, rows, headers):
-            for message_class, own, prefix_bytes in self._group_by_message(values, frame):
-                if message_class not in self._schemas:
-                    self._schemas[message_class] = MessageSchema(message_class.DESCRIPTOR)
-                yield self._schemas[message_class].group(values, own, prefix_bytes)
+        frames = group_by_schema_id(values, rows, headers)
+        groups = (group for frame in frames for group in self._group_by_message(values, frame))
+        for message_class, own, prefix_bytes in islice(groups, SCHEMAS_PER_BLOCK):
+            if message_class not in self._schemas:
+                self._schemas[message_class] = MessageSchema(message_class.DESCRIPTOR)
+            yield self._schemas[message_class].group(values, own, prefix_bytes)
 
     def encode_body(self, value: bytes, header: bytes | None) -> bytes:
         """Parse the message once, and convert it to the exact forms."""

@@ -14,12 +14,12 @@ from tests.support.stream.worker_records import records
 from tests.support.stream.worker_tasks import letters, run, task_for
 from tocsin.schemas.codecs import avro_container
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
+from tocsin.schemas.limits import DEFAULT_LIMITS
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.decoding import Decoding, subscription_decoder
 from tocsin.stream.kafka.formats.reference_decoding import decode_record
 from tocsin.stream.workers import matcher
-from tocsin.stream.workers.event_formats.avro import SCHEMAS_PER_BLOCK
+from tocsin.stream.workers.event_formats.base import SCHEMAS_PER_BLOCK
 
 HOW = Decoding("avro_container")
 
@@ -132,16 +132,22 @@ def test_inflating_stops_at_the_limit():
     assert peak < 10_000_000
 
 
-def test_a_block_has_no_more_containers_than_can_be_inflated_at_once(tmp_path, monkeypatch):
+@pytest.mark.parametrize(("codec", "expected"), [("deflate", [5, 3, 3]), ("null", [11])])
+def test_a_block_has_no_more_containers_than_can_be_inflated_at_once(tmp_path, monkeypatch, codec, expected):
     sizes, decode = [], matcher.decode_block
     monkeypatch.setattr(matcher, "decode_block", lambda *given: sizes.append(len(given[2])) or decode(*given))
-    batch = records(*[(None, container(TEXT, bytes(5)))] * 9)
-    run(
-        task_for(tmp_path, {"s": "mag = 0"}, 1),
-        batch,
-        decoding=Decoding("avro_container", limits=Limits(record_bytes=2**26)),
-    )
-    assert sizes == [4, 4, 1]
+    large = container(TEXT, bytes(4) + b"\2" + avro_bytes(bytes(800_000)), codec=codec)
+    batch = records((None, None), (None, b"invalid"), *[(None, large)] * 9)
+    answers = run(task_for(tmp_path, {"s": "mag = 0"}, 1), batch, decoding=HOW)
+    assert sizes == expected
+    assert rows.total_counts(answers).matches == 9
+
+
+@pytest.mark.parametrize("kind", ["\ud800", *({"type": "fixed", "name": "F", "size": n} for n in ("2", 2.0, 2.5))])
+def test_an_invalid_schema_gives_a_dead_letter_that_can_be_written(tmp_path, kind):
+    batch = records((None, container(json.dumps(record_of(a=kind)), b"ab")))
+    (letter,) = letters(run(task_for(tmp_path, {"s": "a = 'ab'"}, 1), batch, decoding=HOW))
+    assert "its schema cannot be used" in letter.message
 
 
 def test_every_event_can_have_its_own_schema(tmp_path):

@@ -4,10 +4,13 @@ import json
 import os
 import subprocess
 import sys
+import traceback
 from collections import Counter
+from itertools import product
 from pathlib import Path
 from uuid import UUID
 
+import numpy as np
 import pyarrow as pa
 import pytest
 
@@ -24,7 +27,11 @@ from tocsin.index.api.projection import Projection
 from tocsin.index.events.transcoding import body_writer
 from tocsin.schemas.codecs.registry.framing import SCHEMA_HEADER
 from tocsin.stream.kafka.formats import decoding, rows
+from tocsin.stream.kafka.formats.match_task import MatchTask
 from tocsin.stream.kafka.formats.record_headers import BatchHeaders
+from tocsin.stream.kafka.formats.spool import SpoolPlan
+from tocsin.stream.workers.event_batch import decode_batch
+from tocsin.stream.workers.event_formats.base import SCHEMAS_PER_BLOCK
 from tocsin.stream.workers.event_formats.text import json_body
 
 register = binary_decodings.register
@@ -128,6 +135,32 @@ def test_a_protobuf_schema_can_be_named_by_a_guid(register):
 def test_sparse_messages_are_all_rewritten_although_they_grow(register):
     how, prefix = register(FILE)
     assert not any(compare(how, [(prefix + LINE + tagged(1, 2, b"%d" % n), []) for n in range(900)], names_of))
+
+
+def test_padded_message_indexes_do_not_each_get_the_buffers_of_a_scan(register):
+    how, prefix = register(FILE)
+    padded = [[bytes([byte | 0x80]) + b"\x80" * count + b"\0" for count in range(5)] for byte in LINE]
+    values = [(prefix + b"".join(indexes) + tagged(1, 2, b"a"), []) for indexes in product(*padded)]
+    assert compare(how, values, names_of).count(False) == SCHEMAS_PER_BLOCK < len(values)
+
+
+def test_logical_types_inside_a_variable_decimal_are_ignored():
+    digits = {"type": "bytes", "logicalType": "decimal", "precision": 3, "scale": 1}
+    decimal = record_of(scale={"type": "int", "logicalType": "date"}, value=digits) | {"name": "VariableScaleDecimal"}
+    assert compare(plain(record_of(a=decimal)), [(b"\2\2\5", [])], names_of) == [False]
+
+
+def test_a_schema_that_is_too_deep_for_the_remaining_stack_still_gives_bodies():
+    def call_below(depth, function):
+        return call_below(depth - 1, function) if depth else function()
+
+    schema = "long"
+    for number in range(60):
+        schema = record_of(a=["null", schema]) | {"name": f"R{number}"}
+    task = MatchTask("", 0, "t", plain(schema), 0, "match", "record", SpoolPlan("", 0))
+    decoded = decode_batch(task, batch_of((None, b"\0", [])), Projection())
+    depth = sys.getrecursionlimit() - len(traceback.extract_stack()) - 100
+    assert call_below(depth, lambda: decoded.encode_bodies(np.arange(1)))[0] == b'{"a":null}'
 
 
 def test_a_union_of_records_is_scanned_with_its_type():
