@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
 
+from tests.support.java import java_variables
 from tests.support.tiers import TIERS, has_core_mark, named_paths, tier_of_test
 
 if TYPE_CHECKING:
@@ -219,6 +220,9 @@ def java_calls(pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFac
             java.chmod(0o755)
             patch.setenv("JAVA_HOME", str(home))
             patch.setenv("PATH", str(java.parent), prepend=os.pathsep)
+        else:
+            for name, value in java_variables().items():
+                patch.setenv(name, value)
         yield calls
 
 

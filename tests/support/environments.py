@@ -9,6 +9,7 @@ from pathlib import Path
 
 from benchmarks.support.releases import ROOT
 from deploy.install import read_pip_settings, to_uv_environment
+from tests.support.java import java_variables
 
 
 class Environment:
@@ -32,7 +33,7 @@ class Environment:
 
     def succeeds(self, *arguments: str | Path, **variables: str) -> bool:
         """Run the environment's Python in the checkout."""
-        variables = os.environ | self._variables | variables
+        variables = os.environ | java_variables() | self._variables | variables
         return subprocess.run([self.python, *arguments], cwd=ROOT, env=variables, check=False).returncode == 0
 
 
