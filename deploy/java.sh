@@ -34,6 +34,7 @@ install_with_conda() {
     log_info "$fault"
     log_info "running: $*"
     rm -rf "$jdk"
+    trap 'rm -rf "$jdk"; exit 130' HUP INT TERM # half an installation may pass for a usable one
     "$@" >&2 && is_usable "$jdk/bin/java" && return
     rm -rf "$jdk"
     fail "$client could not install Java; $remedy"

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Restores the checkout's symbolic links. Some unzippers drop them, or leave small text files in their place.
+# Restores the checkout's symbolic links. Some unzippers drop them, or leave text files or empty folders in their place.
 set -eu
 . "$(dirname "$0")/common.sh"
-cd "$(dirname "$0")/.."
+CDPATH= cd "$(dirname "$0")/.."
 
 restore() {
     rm -f "$1" && ln -s "$2" "$1" ||
@@ -10,6 +10,8 @@ restore() {
     log_info "restored the symbolic link $1"
 }
 
+# This removes only empty folders, and no link.
+rmdir src/tocsin/schemas src/tocsin/index src/tocsin/stream skinny/src 2>/dev/null || true
 for package in schemas index stream; do
     [ -d "src/tocsin/$package" ] || restore "src/tocsin/$package" "../../$package"
 done

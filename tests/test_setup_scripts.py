@@ -13,8 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.environments import Environment
+from tocsin.stream.base.jvm import java
+
 ROOT = Path(__file__).parents[1]
-TOOLS = ("cat", "cp", "dirname", "env", "find", "head", "ln", "mkdir", "rm", "sed", "sh", "touch")
+TOOLS = ("cat", "cp", "dirname", "env", "find", "head", "ln", "mkdir", "rm", "rmdir", "sed", "sh", "touch")
 LINKS = ("src/tocsin/schemas", "src/tocsin/index", "src/tocsin/stream", "skinny/src", "skinny/LICENSE")
 INSTALL = "apt-get install --yes --no-install-recommends"
 NO_JAVA = "none was found; install Java 17 or newer"
@@ -111,6 +114,13 @@ def test_a_failure_of_conda_leaves_nothing_and_does_not_lead_to_apt(machine):
     assert not (machine.tree / ".venv/jdk").exists()
 
 
+def test_an_interrupted_conda_leaves_nothing(machine):
+    machine.allow_installing()
+    machine.add("conda", f'mkdir -p "$5/bin" && cp "{machine.java}" "$5/bin"; kill -TERM $PPID')
+    assert machine.run("java.sh").returncode != 0
+    assert not (machine.tree / ".venv/jdk").exists()
+
+
 def test_root_gets_java_from_apt_and_sees_the_command(machine):
     machine.allow_installing()
     done = machine.run("java.sh")
@@ -175,25 +185,44 @@ def test_a_missing_venv_module_is_installed_and_the_jdk_is_kept(machine, may_ins
     machine.add("apt-get", f'touch "{machine.tree}/installed"')
     system_python = "case $2 in *base_prefix*) echo python3.12-venv ;; *ensurepip | venv) [ -f installed ] ;; esac"
     machine.write(machine.bin / "python3", system_python)
-    java = machine.write_java(machine.tree / ".venv/jdk/bin/java", "17.0.2")
+    jdk = machine.write_java(machine.tree / ".venv/jdk/bin/java", "17.0.2")
     stale = machine.write(machine.tree / ".venv/bin/tocsin", "")
     done = machine.run("environment.sh", ".venv")
     assert machine.calls == ["apt-get update", f"{INSTALL} python3.12-venv"] * may_install
     assert ("install its venv module" in done.stderr) is not may_install
-    assert (done.returncode == 0, java.exists(), stale.exists()) == (may_install, True, False)
+    assert (done.returncode == 0, jdk.exists(), stale.exists()) == (may_install, True, False)
 
 
-@pytest.mark.parametrize("leaves_files", [False, True])
-def test_lost_links_stop_a_build_and_are_restored(machine, leaves_files):
+@pytest.mark.parametrize("leftover", [None, "file", "folder"])
+def test_lost_links_stop_a_build_and_are_restored(machine, leftover):
     def build(project):
         command = [sys.executable, "-c", "import runpy; runpy.run_path('setup.py')"]
         return subprocess.run(command, cwd=machine.tree / project, capture_output=True, text=True)
 
     for name in LINKS:
         (machine.tree / name).unlink()
-        if leaves_files:
+        if leftover == "folder" and (ROOT / name).is_dir():
+            (machine.tree / name).mkdir()
+        elif leftover:
             (machine.tree / name).write_text(str((ROOT / name).readlink()))
     assert all("has lost its symbolic links" in build(project).stderr for project in (".", "skinny"))
     machine.run("environment.sh", ".venv")
     assert [(machine.tree / name).readlink() for name in LINKS] == [(ROOT / name).readlink() for name in LINKS]
     assert [build(project).returncode for project in (".", "skinny")] == [0, 0]
+
+
+def test_an_exported_cdpath_does_not_lead_to_another_tree(machine, tmp_path):
+    (tmp_path / "deploy").mkdir()
+    machine.variables["CDPATH"] = str(tmp_path)
+    done = machine.run("links.sh")
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.parametrize("has_own_java", [False, True])
+def test_other_environments_get_the_java_of_this_one(machine, monkeypatch, has_own_java):
+    monkeypatch.setattr(java, "FALLBACK", machine.java if has_own_java else machine.tree / "none")
+    monkeypatch.setattr(java, "java_home", lambda: "/own")
+    monkeypatch.delenv("JAVA_HOME", raising=False)
+    environment = Environment(machine.tree)
+    machine.write(environment.python, '[ "$JAVA_HOME" = /own ]')
+    assert environment.succeeds() is has_own_java
