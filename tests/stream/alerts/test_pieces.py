@@ -1,4 +1,7 @@
-"""The output of a micro-batch depends neither on how it is cut into pieces, nor on when they run."""
+"""The output of a micro-batch depends neither on how it is cut into pieces, nor on when they run.
+
+The exception is an alert key that has unusable timestamps and spans partitions: the cuts can change its merged order.
+"""
 
 import random
 from collections import Counter
@@ -76,6 +79,19 @@ def test_any_pieces_in_any_order_give_the_same_output(tmp_path, seed, partitions
 @pytest.mark.parametrize("unusable_share", [0.1, 0.6])
 def test_unusable_timestamps_at_the_end_of_a_piece_do_not_hold_their_keys_back(tmp_path, seed, unusable_share):
     compare_with_whole_partitions(tmp_path, seed, 2, 1, unusable_share, 0)
+
+
+@pytest.mark.usefixtures("short_windows")
+def test_a_key_in_one_partition_loses_no_change_to_a_fast_clock_in_a_slow_backlog(tmp_path):
+    rng = random.Random(0)
+    log = LocalLog(tmp_path, time=BatchTime(NOW - MINUTE, NOW, {}, {TOPIC: {0: RECORDS, 1: RECORDS}}))
+    log.subscribe({"changed": CHANGED}, NOW - 2 * HOUR)
+    for n in range(RECORDS):
+        for partition in range(2):
+            key, time = ("fast", NOW + 30 * MINUTE) if n % 5 == 0 else ("right", NOW - HOUR + n * SECOND)
+            log.publish(partition, {"k": f"{key} {partition}", "n": n}, time)
+    match_in_pieces(log, sorted(rng.sample(range(1, RECORDS), 6)), rng)
+    assert len(log.alerts) == 2 * RECORDS - 4, "every event but the first of each key is a change"
 
 
 @pytest.fixture
