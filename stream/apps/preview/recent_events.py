@@ -57,7 +57,7 @@ class History(NamedTuple):
 class Sample(NamedTuple):
     """Sampled events with their raw bodies and display names. ``refused`` counts the invalid records skipped.
 
-    Tombstones are skipped too, and counted apart. Only the latest events of the topics have a ``history``.
+    Tombstones are skipped too, and counted apart. A random sample has no ``history``.
     """
 
     events: list[Event]

@@ -19,9 +19,12 @@ from tocsin.stream.apps.cli.support.open_index import (
 )
 from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     JsonOption,
     RecordsOption,
     SetOption,
+    StatedFormat,
     TextColumnOption,
     print_warning,
     printable,
@@ -71,6 +74,8 @@ def explain(
         typer.Option(metavar="TEXT", help="Seed for ties. With job.rotate_ties, the job uses TOPIC/PARTITION/OFFSET."),
     ] = None,
     text_column: TextColumnOption = None,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
 ) -> None:
     """Show why an indexed subscription does or does not match an event. Needs no broker.
 
@@ -84,7 +89,8 @@ def explain(
     from tocsin.stream.apps.cli.support.inputs.reader import read_event
 
     file = _event_file(first, second)
-    event = read_event(file, settings.limits, event_time(time), records, settings.events.format, snapshot, text_column)
+    options = records, settings.events.format, snapshot, text_column, StatedFormat(header_line, encoding)
+    event = read_event(file, settings.limits, event_time(time), *options)
     if second is None:
         _explain_nearest(snapshot, event, limit, json)
     else:

@@ -15,8 +15,12 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.cli.client.subscribe import TimeoutOption, require_json
 from tocsin.stream.apps.cli.support.json_lines import open_lines, reading_progress
 from tocsin.stream.apps.cli.support.options import (
+    UNSTATED,
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     SetOption,
+    StatedFormat,
     load,
     print_message,
     print_warning,
@@ -68,6 +72,8 @@ def index_import(
         bool, typer.Option("--wait", help="With --replace, return when the job has indexed the new set.")
     ] = False,
     timeout: TimeoutOption = 600,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
 ) -> None:
     """Publish subscriptions from a JSON or CSV file to the subscriptions topic.
 
@@ -89,13 +95,14 @@ def index_import(
     settings = load(context, config, overrides)
     require_json(settings.subscriptions.format)
     topic = settings.topics.subscriptions
+    stated = StatedFormat(header_line, encoding)
     with open_lines(file) as lines:
         if replace:
-            _replace(settings, lines, check, allow_empty, wait, timeout)
+            _replace(settings, lines, stated, check, allow_empty, wait, timeout)
             return
         if check:
             run = Importer(_NullSink(), settings.limits, skip_bad, "")
-            run.send_all(lines)
+            run.send_all(lines, stated)
             print_message(f"checked {format_count(run.sent, 'subscription')}{run.skipped_summary}")
             return
         from tocsin.stream.apps.cli.support.kafka import Sender, open_client
@@ -104,21 +111,29 @@ def index_import(
         run = Importer(sender, settings.limits, skip_bad)
         try:
             with sender:
-                run.send_all(lines)
+                run.send_all(lines, stated)
         finally:  # report the acknowledged count even after an error or Ctrl-C
             print_message(
                 f"imported {format_count(sender.acknowledged, 'subscription')} to {topic}{run.skipped_summary}"
             )
 
 
-def _replace(settings: Settings, lines: BinaryIO, check: bool, allow_empty: bool, wait: bool, timeout: float) -> None:
+def _replace(
+    settings: Settings,
+    lines: BinaryIO,
+    stated: StatedFormat,
+    check: bool,
+    allow_empty: bool,
+    wait: bool,
+    timeout: float,
+) -> None:
     from tocsin.stream.apps.cli.support.kafka import open_client
     from tocsin.stream.apps.client.writing.replacement import NewSet
     from tocsin.stream.base.config.secrets import redact
 
     new = NewSet(settings)
     run = Importer(_NullSink(), settings.limits, False, ", so nothing was changed", new.add)
-    run.send_all(lines)
+    run.send_all(lines, stated)
     if not (run.sent or allow_empty):
         raise TocsinError("the input has no subscriptions, so nothing was changed; to remove all, add --allow-empty")
     if check:
@@ -196,7 +211,7 @@ class Importer:
         """Suffix for the summary line that counts the skipped records; empty if there are none."""
         return f", skipped {format_count(self.skipped, f'bad {self._unit}')}" if self.skipped else ""
 
-    def send_all(self, lines: BinaryIO) -> None:
+    def send_all(self, lines: BinaryIO, stated: StatedFormat = UNSTATED) -> None:
         """Validate and send every record of a file.
 
         Raises
@@ -206,7 +221,7 @@ class Importer:
         """
         from tocsin.stream.apps.cli.support.inputs.reader import BadRecord, RecordReader, decode_record, single_line
 
-        reader = RecordReader(lines, self._limits, has_events=False)
+        reader = RecordReader(lines, self._limits, has_events=False, stated=stated, checks_encoding=not self._skip_bad)
         with reading_progress(lines, "importing", "subscriptions") as progress:
             for record in reader:
                 try:

@@ -11,12 +11,16 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support import policy_options
 from tocsin.stream.apps.cli.support.open_index import show_table
 from tocsin.stream.apps.cli.support.options import (
+    UNSTATED,
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     JsonOption,
     ModeOption,
     RecordsOption,
     ScopeOption,
     SetOption,
+    StatedFormat,
     TextColumnOption,
     ThresholdOption,
     load,
@@ -40,6 +44,9 @@ if TYPE_CHECKING:
 
 SHOWN_PREDICATES = 20
 SHOWN_CHARACTERS = 160
+
+LOG_EVENTS = 100_000
+"""The size of the sample with ``--time-field`` and without ``--sample``. A policy should see the whole log."""
 
 
 def preview(
@@ -80,17 +87,31 @@ def preview(
     over: policy_options.OverOption = None,
     keep_window: policy_options.KeepWindowOption = False,
     text_column: TextColumnOption = None,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
+    time_field: Annotated[
+        str | None,
+        typer.Option(
+            metavar="NAME",
+            help="Take the times of a file's events from this attribute, as in 2026-05-01T08:00:00Z. A time without a "
+            "zone is UTC.",
+        ),
+    ] = None,
 ) -> None:
     """Run a filter over the latest events, or a random sample of a file, without subscribing. Needs no job.
 
     Shows the match rate, the best matches, the predicates that reject the most events, and attributes that never occur
     or have another type than the filter tests. With an alert policy, it also shows how often that would have notified
-    on the events of the topic. With a scope, only the events within it count.
+    on the events of the topic, or on those of a file with --time-field. With a scope, only the events within it count.
     """
     if filter_ == "@-" and events_file == "-":
         raise typer.BadParameter("the filter and the events cannot both come from stdin", param_hint="FILTER")
     if [filter_, alert, until, expect, scope].count("@-") + (events_file == "-") > 1:
         raise typer.BadParameter("only one input can come from stdin", param_hint="@-")
+    if time_field is not None and events_file is None:
+        raise typer.BadParameter("it needs a file; the topic's records have their own times", param_hint="--time-field")
+    if time_field is not None and (source := context.get_parameter_source("sample")) and source.name == "DEFAULT":
+        sample = LOG_EVENTS
     settings = load(context, config, overrides)
     import msgspec
 
@@ -105,12 +126,13 @@ def preview(
     with warnings_after_events() as (warn, events):
         text = read_argument(filter_)
         subscription = parse_subscription(text, settings, mode, threshold, policy, read_scope(scope), warn)
-        drawn = draw_sample(events_file, settings, sample, records, [subscription], text_columns=text_column)
+        stated = StatedFormat(header_line, encoding)
+        drawn = draw_sample(events_file, settings, sample, records, [subscription], 0, text_column, stated, time_field)
         events += drawn.events
-    if subscription.alert is not None and events_file is not None:
+    if subscription.alert is not None and drawn.history is None:
         print_warning(
-            "the alert policy is not previewed, because a file has no record times; omit the file to use the events "
-            "topic, or pass the times to tocsin.Matcher.notify"
+            "the alert policy is not previewed, because a file has no record times; name the attribute that has "
+            "them with --time-field, or omit the file to use the events topic"
         )
     report = report_preview(subscription, drawn, show)
     if not report.events:
@@ -129,6 +151,8 @@ def draw_sample(
     readers: Readers = (),
     seed: int = 0,
     text_columns: list[str] | None = None,
+    stated: StatedFormat = UNSTATED,
+    time_field: str | None = None,
 ) -> Sample:
     """Return a random sample of a file's events, or the latest events of the topic. Fail if there are none."""
     from tocsin.stream.apps.cli.support.sample import report_skipped, sample_of_file, sample_of_topic
@@ -136,8 +160,8 @@ def draw_sample(
     if file is None:
         sample = sample_of_topic(settings, size)
     else:
-        sample = sample_of_file(file, settings, size, seed, records, readers, text_columns)
-    report_skipped(sample, settings)
+        sample = sample_of_file(file, settings, size, seed, records, readers, text_columns, stated, time_field)
+    report_skipped(sample, settings, time_field is not None)
     if not sample.events:
         raise TocsinError("there are no events to match; pass a file of events, or publish some")
     return sample

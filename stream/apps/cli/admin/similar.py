@@ -16,9 +16,12 @@ from tocsin.stream.apps.cli.support.open_index import (
 )
 from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     JsonOption,
     RecordsOption,
     SetOption,
+    StatedFormat,
     TextColumnOption,
     print_message,
     printable,
@@ -53,6 +56,8 @@ def similar(
     sample: Annotated[int, typer.Option(min=1, metavar="N", help="Number of events to compare on.")] = 1000,
     records: RecordsOption = None,
     text_column: TextColumnOption = None,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
 ) -> None:
     """List the indexed subscriptions that are equivalent to a filter, then the most similar ones.
 
@@ -75,7 +80,8 @@ def similar(
 
     shared = None
     if events is not None or recent:
-        drawn = draw_sample(events, settings, sample, records, [wanted], text_columns=text_column)
+        stated = StatedFormat(header_line, encoding)
+        drawn = draw_sample(events, settings, sample, records, [wanted], text_columns=text_column, stated=stated)
         shared = find_shared_matches(snapshot, wanted, drawn.events)
     locations = live_addresses(snapshot)
     found = find_similar(

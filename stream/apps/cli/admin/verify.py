@@ -12,9 +12,12 @@ from tocsin.stream.apps.cli.admin.preview import draw_sample
 from tocsin.stream.apps.cli.support.open_index import IndexOption, VersionOption, open_snapshot, resolve_version
 from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     JsonOption,
     RecordsOption,
     SetOption,
+    StatedFormat,
     TextColumnOption,
     lower_priority,
     print_warning,
@@ -68,6 +71,8 @@ def verify(
         str | None, typer.Option(metavar="TOPIC/SEED", help="Match the event that the job made up for --id.")
     ] = None,
     text_column: TextColumnOption = None,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
 ) -> None:
     """Compare the index's matches for real events with brute-force evaluation of every subscription.
 
@@ -93,7 +98,8 @@ def verify(
         chosen, report = rematch_probe(settings, snapshot, topic, probe_seed, _parse_id(id_))
     elif position is None:
         settings, snapshot = open_snapshot(context, index, version, config, overrides)
-        chosen = draw_sample(events_file, settings, sample, records, seed=seed, text_columns=text_column)
+        stated = StatedFormat(header_line, encoding)
+        chosen = draw_sample(events_file, settings, sample, records, seed=seed, text_columns=text_column, stated=stated)
         report = compare_with_oracle(snapshot, chosen.events, seed, seconds)
     else:
         from tocsin.stream.apps.preview.rematch import rematch

@@ -14,10 +14,13 @@ from tocsin.stream.apps.cli.client.terms import TermWeightsOption, weigh_subscri
 from tocsin.stream.apps.cli.support.open_index import TimeOption, event_time
 from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     ModeOption,
     RecordsOption,
     ScopeOption,
     SetOption,
+    StatedFormat,
     TextColumnOption,
     ThresholdOption,
     load,
@@ -55,6 +58,8 @@ def check(
     time: TimeOption = None,
     scope: ScopeOption = None,
     text_column: TextColumnOption = None,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
 ) -> None:
     """Test whether a filter matches an event and print the score. Needs no broker.
 
@@ -74,7 +79,7 @@ def check(
             text = weigh_subscription(subscription, term_weights)
             weighted = parse_subscription(text, settings, mode, threshold, warn=warn)
             subscription = replace(weighted, scope=subscription.scope)
-        options = records, settings.events.format, [subscription], text_column
+        options = records, settings.events.format, [subscription], text_column, StatedFormat(header_line, encoding)
         event = read_event(event_file, settings.limits, event_time(time), *options)
         events.append(event)
     points = match_subscription(subscription, event)

@@ -11,8 +11,11 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.cli.support.json_lines import Progress, open_lines, reading_progress
 from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     RecordsOption,
     SetOption,
+    StatedFormat,
     TextColumnOption,
     load,
     print_message,
@@ -61,11 +64,16 @@ def publish(
     timestamp: Annotated[
         str | None, typer.Option(metavar="TIME", help="Give every event this time, such as 2026-05-01T08:00:00Z.")
     ] = None,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
 ) -> None:
     """Publish events from a JSON, CSV or Parquet file, or from an RSS or Atom file.
 
     Each record is validated before it is sent. At the first invalid one the command reports its place and exits with
     code 1. The records before it have been published. With --skip-bad, the exit code is 1 if every record is invalid.
+
+    An event gets the time at which it is sent, or --timestamp, and never a time from the file. To try an alert policy
+    on the times in a log, use 'tocsin preview'.
 
     A feed is recognised by its content, and each of its items becomes an event. Nothing of a malformed feed is
     published.
@@ -74,12 +82,21 @@ def publish(
     from tocsin.stream.apps.cli.support.inputs.reader import RecordReader
     from tocsin.stream.apps.cli.support.kafka import open_client
 
+    stated = StatedFormat(header_line, encoding)
     with open_lines(file) as lines, open_client(settings) as client:
         sender = client.event_sender()
         run = _Publisher(settings, sender, key_field, skip_bad, rate, options)
         try:
             with sender, reading_progress(lines, "publishing", "events") as progress:
-                reader = RecordReader(lines, settings.limits, text_columns=text_column or (), records=records)
+                reader = RecordReader(
+                    lines,
+                    settings.limits,
+                    True,
+                    text_column or (),
+                    records,
+                    stated=stated,
+                    checks_encoding=not skip_bad,
+                )
                 run.send_all(reader, progress)
         finally:  # report the acknowledged count even after an error or Ctrl-C
             skipped = f", skipped {format_count(run.skipped, f'bad {run.unit}')}" if run.skipped else ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
@@ -110,6 +111,8 @@ def subscriptions_get(
                 late = OLD_EVENTS if subscription.alert.get("within") else LATE_EVENTS
                 for message in (*alerts.warnings(), *[late] * bool(alerts.late)):
                     print_warning(message)
+                if count is not None and alerts == AlertCount(id_, 0, 0, 0, 0):
+                    _warn_of_unused_matches(subscription.alert)
         except TocsinError as error:
             print_message(f"tocsin: warning: {error}")
     if wants_json(json):
@@ -142,6 +145,17 @@ def subscriptions_top(
     else:
         rows = [(one.id, f"{one.matches:,}", f"{one.last_match:%Y-%m-%d %H:%M:%S} UTC") for one in counts]
         print_table(("id", "matches", "last match"), rows)
+
+
+def _warn_of_unused_matches(policy: Mapping[str, Any]) -> None:
+    """Name the attributes without which a policy skips a match, and counts it nowhere."""
+    per = policy.get("per", []) if policy.get("on_change") else []
+    names = [*([per] if isinstance(per, str) else per), policy.get("distinct"), policy.get("changed")]
+    if needed := " or ".join(f"{name!r:.80}" for name in names if name):
+        print_warning(
+            f"the policy has used none of the matches; unless it is new or the job is behind, they lack {needed}. "
+            "'tocsin preview' with the same policy proposes a name that the events have"
+        )
 
 
 def _fields(subscription: Subscription) -> dict[str, Any]:

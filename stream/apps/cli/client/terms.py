@@ -10,8 +10,11 @@ import typer
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.options import (
     ConfigOption,
+    EncodingOption,
+    HeaderLineOption,
     RecordsOption,
     SetOption,
+    StatedFormat,
     TextColumnOption,
     load,
     print_message,
@@ -43,6 +46,8 @@ def terms_learn(
     overrides: SetOption = None,
     records: RecordsOption = None,
     text_column: TextColumnOption = None,
+    header_line: HeaderLineOption = None,
+    encoding: EncodingOption = None,
 ) -> None:
     """Learn keyword weights from events and print them as JSON.
 
@@ -60,7 +65,7 @@ def terms_learn(
     if file is None:
         drawn = sample_of_topic(settings, sample)
     else:
-        drawn = sample_of_file(file, settings, sample, 0, records, text_columns=text_column)
+        drawn = sample_of_file(file, settings, sample, 0, records, (), text_column, StatedFormat(header_line, encoding))
     if drawn.refused:
         print_message(f"skipped {format_count(drawn.refused, 'record')} that could not be read as an event")
     events = with_progress(drawn.events, len(drawn.events), "reading words")

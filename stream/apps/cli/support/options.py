@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 
@@ -73,6 +73,13 @@ RecordsOption = Annotated[
 TextColumnOption = Annotated[
     list[str] | None, typer.Option(metavar="NAME", help="Keep this CSV column as text. Repeatable.")
 ]
+HeaderLineOption = Annotated[
+    int | None, typer.Option(min=1, metavar="N", help="The line of a CSV file that has the column names, from 1.")
+]
+EncodingOption = Annotated[
+    str | None,
+    typer.Option(metavar="NAME", help="The encoding of a CSV or JSON file that is not Unicode, such as cp1252."),
+]
 LabelFilterOption = Annotated[
     list[str] | None, typer.Option(metavar="NAME=VALUE", help="List only those with this label. Repeatable.")
 ]
@@ -80,6 +87,16 @@ JsonOption = Annotated[bool, typer.Option("--json", help="Print JSON.")]
 JsonLinesOption = Annotated[
     bool, typer.Option("--json", help="Print JSON lines. This is the default outside a terminal.")
 ]
+
+
+class StatedFormat(NamedTuple):
+    """The values of ``--header-line`` and ``--encoding``. None leaves it to detection."""
+
+    header_line: int | None = None
+    encoding: str | None = None
+
+
+UNSTATED = StatedFormat()
 
 
 class UsageError(TocsinError):

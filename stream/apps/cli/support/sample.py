@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import heapq
 import random
 import time
-from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from tocsin.schemas.records import Event
+from tocsin.stream.apps.cli.support.inputs.event_times import TimeField
 from tocsin.stream.apps.cli.support.inputs.reader import BadRecord, RecordReader, decode_record, file_decoder
 from tocsin.stream.apps.cli.support.inputs.source import Record
 from tocsin.stream.apps.cli.support.json_lines import open_lines
-from tocsin.stream.apps.cli.support.options import print_message, printable
-from tocsin.stream.apps.preview.recent_events import POLL_TIMEOUT_SECONDS, Sample, sample_of_topic
+from tocsin.stream.apps.cli.support.options import UNSTATED, StatedFormat, print_message, print_warning, printable
+from tocsin.stream.apps.preview.recent_events import POLL_TIMEOUT_SECONDS, History, Sample, sample_of_topic
 from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.kafka.formats.decoding import Decoding
 
@@ -38,22 +39,28 @@ def sample_of_file(
     records: str | None = None,
     readers: Readers = (),
     text_columns: list[str] | None = None,
+    stated: StatedFormat = UNSTATED,
+    time_field: str | None = None,
 ) -> Sample:
     """Draw a uniform reservoir sample from a file (``-`` for stdin). Events get the current time.
 
     The first invalid records are reported on stderr. ``records`` names the array of events in a JSON file.
     ``readers`` are the subscriptions that the sample is for.
+
+    With ``time_field``, events have their own times, and the sample is the latest ones: gaps would mislead a policy.
     """
     rng = random.Random(seed)
     decode, is_tombstone = file_decoder(settings.events.format), Decoding(settings.events.format).is_tombstone
     options = time.time_ns() // 1000, settings.limits, settings.ignores_ranking
-    chosen: list[tuple[int, Record, Event]] = []
+    times = None if time_field is None else TimeField(time_field)
+    chosen: list[tuple[int, int, Record, Event]] = []  # with the time and the position, which order them
     seen = refused = tombstones = nulls = 0
     with open_lines(name) as file:
-        reader = RecordReader(file, settings.limits, text_columns=text_columns or (), records=records, readers=readers)
+        reader = RecordReader(file, settings.limits, True, text_columns or (), records, readers=readers, stated=stated)
         for record in reader:
             try:
                 event = decode_record(record, lambda value: decode(value, *options))
+                event = event if times is None else times.apply(event)
             except BadRecord as error:
                 if (is_null := record.value.strip() == b"null") or is_tombstone(record.value):
                     tombstones, nulls = tombstones + 1, nulls + is_null
@@ -63,23 +70,32 @@ def sample_of_file(
                     print_message(printable(f"{record.place} skipped: {error}"))
                 continue
             seen += 1
+            entry = event.time or 0, seen, record, event
             if len(chosen) < size:
-                chosen.append((seen, record, event))
+                heapq.heappush(chosen, entry)
+            elif times is not None:
+                heapq.heappushpop(chosen, entry)
             elif (slot := rng.randrange(seen)) < size:
-                chosen[slot] = (seen, record, event)
+                chosen[slot] = entry
     if nulls:
         print_message(NULL_NOTE)
     if refused and not seen:
         print_message("no record is a valid event")
-    chosen.sort(key=itemgetter(0))
-    bodies, names = [record.value for _, record, _ in chosen], [record.place for _, record, _ in chosen]
-    return Sample([event for _, _, event in chosen], bodies, names, refused, tombstones=tombstones)
+    chosen.sort()
+    history = None
+    if times is not None and chosen:
+        history = History({at: entry[0] for at, entry in enumerate(chosen)}, clock=chosen[-1][0])
+        if seen > size:
+            print_warning(f"only the latest {size:,} of {seen:,} events are used; for all, pass --sample {seen}")
+    bodies, names = [record.value for *_, record, _ in chosen], [record.place for *_, record, _ in chosen]
+    return Sample([event for *_, event in chosen], bodies, names, refused, history, tombstones)
 
 
-def report_skipped(sample: Sample, settings: Settings) -> None:
+def report_skipped(sample: Sample, settings: Settings, needs_times: bool = False) -> None:
     """Print how many records of a sample are not events."""
     if sample.refused:
-        print_message(f"skipped {format_count(sample.refused, 'record')} that the job would reject")
+        reason = "cannot be read as an event with a time" if needs_times else "the job would reject"
+        print_message(f"skipped {format_count(sample.refused, 'record')} that {reason}")
     if sample.tombstones:
         treatment = "forwards by key, headers and topic" if settings.job.forwards else "skips too"
         print_message(f"skipped {format_count(sample.tombstones, 'tombstone')}, which the job {treatment}")

@@ -239,7 +239,6 @@ def test_a_bad_record_is_named_with_its_cause(data, count, message):
         ('{"data": [\n' + '  {"a": 1},\n' * 100_000, "does not end within limits.record_bytes"),
         ('[{"a":' + "[" * 3_000_000, "the item at line 1 does not end within limits.record_bytes"),
         ("1,2\n3,4\n", "line 1 has values instead of column names"),
-        ("a,a\n1,2\n", "the column 'a' twice"),
         ("a,b;c\n1,2;3\n", "could separate the columns"),
         ("by,me\n\na,b\n1,2\n", "line 1 and line 3 could both be the header"),
         ('a,b\n1,2\n3,"x\n5,6\n', "line 3 has a cell that does not end"),

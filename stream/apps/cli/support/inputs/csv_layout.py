@@ -11,7 +11,7 @@ from itertools import islice, pairwise
 from typing import Final, NamedTuple
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.apps.cli.support.inputs.csv_columns import cell_kind, is_name
+from tocsin.stream.apps.cli.support.inputs.csv_columns import cell_kind, is_name, is_null_marker
 
 SEPARATORS: Final = ",;\t|"
 LAYOUT_ROWS: Final = 100
@@ -25,7 +25,10 @@ _MAX_NOTE_CELLS: Final = 2
 _CLEAR_DATA_SCORE: Final = -4
 """Up to this score, a row is data. Above 0 it is the header, and in between the header is in doubt."""
 
-_NAME_COLUMNS: Final = "name every column in the header, and remove the rows above it"
+_RIVAL_ROWS: Final = 20
+"""So many rows below the header are searched for one that the user may have meant."""
+
+_YEAR = re.compile(r"(?:19|20)[0-9]{2}")
 _DECLARATION = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
 
 
@@ -35,17 +38,34 @@ class Row(NamedTuple):
     line: int
     cells: list[str]
 
+    def fits(self, width: int) -> bool:
+        """Return whether the row has a cell for each of so many columns, and no value beyond them."""
+        return len(self.cells) >= width and not any(self.cells[width:])
+
 
 class Header(NamedTuple):
-    """The column names, the line that has them, and the number of non-empty rows above it."""
+    """The row that names the columns.
+
+    Attributes
+    ----------
+    line, names, cells
+        Its line, a different name for each column that is in use, and its cells as they are written.
+    titles, alternative
+        The number of non-empty rows above it, and a clause that says how to choose the likeliest of them, if any.
+    doubt
+        Why it may be the wrong row, with the remedy; empty if there is no sign of that.
+    """
 
     line: int
     names: list[str]
-    titles: int
+    titles: int = 0
+    cells: Sequence[str] = ()
+    alternative: str = ""
+    doubt: str = ""
 
 
-def read_rows(lines: Iterable[str], separator: str, longest: int = sys.maxsize) -> Iterator[Row]:
-    """Yield the rows of a file, including the empty ones.
+def read_rows(lines: Iterable[str], separator: str, longest: int = sys.maxsize, first: int = 1) -> Iterator[Row]:
+    """Yield the rows of a file, including the empty ones. ``first`` is the number of the first line.
 
     Raises
     ------
@@ -66,15 +86,20 @@ def read_rows(lines: Iterable[str], separator: str, longest: int = sys.maxsize) 
 
     # The strict mode would also reject a space after a closing quote.
     reader = csv.reader(watched(), delimiter=separator, skipinitialspace=True)
-    line = 1
+    line = first
     try:
         for cells in reader:
             if has_ended:
                 raise csv.Error("the input ends inside it")
             yield Row(line, [cell.strip() for cell in cells])
-            line, size = reader.line_num + 1, 0
+            line, size = reader.line_num + first, 0
     except csv.Error as error:
         raise TocsinError(f"line {line} has a cell that does not end ({error}); close its quotes") from None
+
+
+def declared_separator(line: str) -> str | None:
+    """Return the separator in a first line such as ``sep=;``."""
+    return found[1] if (found := _DECLARATION.fullmatch(line)) else None
 
 
 def find_separator(lines: Sequence[str]) -> str | None:
@@ -85,8 +110,8 @@ def find_separator(lines: Sequence[str]) -> str | None:
     TocsinError
         Two separators fit equally well.
     """
-    if lines and (declared := _DECLARATION.fullmatch(lines[0])):
-        return declared[1]
+    if lines and (declared := declared_separator(lines[0])):
+        return declared
     (best, separator), (second, other), *_ = sorted(((_fit(lines, s), s) for s in SEPARATORS), reverse=True)
     if best == (0, 0):
         return None
@@ -105,21 +130,44 @@ def find_header(rows: Sequence[Row], key: str | None = None) -> Header:
     Raises
     ------
     TocsinError
-        No row or more than one could be the header, or a name occurs twice.
+        No row or more than one could be the header.
     """
-    rows, rest = rows[:LAYOUT_ROWS], rows[LAYOUT_ROWS:]
-    filled = [row for row in rows if any(row.cells) and not _DECLARATION.fullmatch(row.cells[0])]
+    first = rows[:LAYOUT_ROWS]
+    filled = [row for row in first if _is_filled(row)]
     width = _usual_width([row.cells for row in filled])[1]
-    used = {i for row in filled if len(row.cells) == width for i, cell in enumerate(row.cells) if cell}
-    header = _HeaderSearch(rows, filled, used).find(key)
-    used |= {i for row in rest if len(row.cells) == width for i, cell in enumerate(row.cells) if cell}
-    names = [cell or (f"column_{i + 1}" if i in used else "") for i, cell in enumerate(header.cells)]
-    while not names[-1]:
-        names.pop()
-    for name, count in Counter(names).items():
-        if name and count > 1:
-            raise TocsinError(f"the header in line {header.line} has the column {name!r:.60} twice; rename one")
-    return Header(header.line, names, filled.index(header))
+    search = _HeaderSearch(first, filled, _used_columns(filled, width))
+    row = search.find(key)
+    header = _name_columns(row, _used_columns(rows, width))
+    titles = filled[: filled.index(row)]
+    rivals = [title for title in titles if _has_names(title) and not _is_caption(title)]
+    alternative = _offer(max(rivals, key=lambda title: len(_filled_columns(title)))) if rivals else ""
+    doubt = "" if _has_key(row, key) else search.describe_doubt(row, len(header.names))
+    return header._replace(titles=len(titles), alternative=alternative, doubt=doubt)
+
+
+def stated_header(rows: Sequence[Row]) -> Header:
+    """Return the first row as the header, whatever its cells look like. Raise `TocsinError` if it is empty."""
+    if not _is_filled(rows[0]):
+        likely = next((f", such as to {row.line}" for row in rows if _is_filled(row)), "")
+        raise TocsinError(f"line {rows[0].line} has no column names; correct --header-line{likely}")
+    return _name_columns(rows[0], _used_columns(rows, len(rows[0].cells)))
+
+
+def _name_columns(row: Row, used: set[int]) -> Header:
+    """Name the used columns that have no name, and give a repeated name a suffix. No written name changes otherwise."""
+    width = 1 + max(i for i, cell in enumerate(row.cells) if cell or i in used)
+    written = set(row.cells)
+    names: list[str] = []
+    taken: set[str] = set()
+    suffixes = Counter[str]()
+    for i, cell in enumerate(row.cells[:width]):
+        name = stem = cell or (f"column_{i + 1}" if i in used else "")
+        while name and (name in taken or (name != cell and name in written)):
+            suffixes[stem] += 1
+            name = f"{stem}_{suffixes[stem] + 1}"
+        taken.add(name)
+        names.append(name)
+    return Header(row.line, names, cells=row.cells[:width])
 
 
 class _HeaderSearch:
@@ -137,7 +185,7 @@ class _HeaderSearch:
         while True:
             if later := [row for row in self._later_headers(header, self._rows) if row.line in self._after_gap]:
                 if _has_names(header):
-                    raise _two_headers_error(header, later[0], "keep only one table in the file")
+                    raise _two_headers_error(header, later[0], ", or keep only one table in the file")
                 return later[0]
             above = self._filled[: self._filled.index(header)]
             if not above or _has_key(header, key):
@@ -149,11 +197,42 @@ class _HeaderSearch:
             if score > 0:
                 break
             if score > _CLEAR_DATA_SCORE:
-                raise _two_headers_error(rival, header, _NAME_COLUMNS)
+                raise _two_headers_error(rival, header)
             header = self._fullest(above)
         if not _has_names(header):
-            raise TocsinError(f"line {header.line} has values instead of column names; add a header above the rows")
+            problem = f"line {header.line} has values instead of column names"
+            raise TocsinError(f"{problem}{_offer(header)}, and otherwise add a header above the rows")
         return header
+
+    def describe_doubt(self, header: Row, width: int) -> str:
+        """Return why another row may be the header, or an empty text. This never changes the choice."""
+        below = [row for row in self._filled if row.line > header.line and row.cells != header.cells]
+        misfits = [row for row in below if not row.fits(width)]
+        if 2 * len(misfits) > len(below):
+            usual = _usual_width([row.cells for row in misfits])[1]
+            likely = next(row for row in misfits if len(row.cells) == usual)
+            offer = "; if another line is the header, pass its number as --header-line"
+            return f"most rows have another width{_offer(likely) if _could_head(likely, below) else offer}"
+        near = enumerate(below[:_RIVAL_ROWS])
+        rivals = [row for place, row in near if self._is_rival(row, header, below[:place], below[place + 1 :])]
+        if not rivals:
+            return ""
+        fullest = max(rivals, key=self._size)
+        likely = fullest if self._size(fullest) > self._size(header) else rivals[-1]
+        return f"line {likely.line} looks like names too{_offer(likely)}"
+
+    def _is_rival(self, row: Row, header: Row, between: Sequence[Row], data: Sequence[Row]) -> bool:
+        """Return whether a row names more columns than the header, or stands out from the data below it."""
+        if not data or self._size(row) < self._size(header) or not _could_head(row, data):
+            return False
+        if self._size(row) > self._size(header):
+            return True
+        columns = _filled_columns(row)
+        shapes = {_shape(one, columns) for one in data}
+        if 2 * sum(_shape(one, columns) in shapes for one in between) > len(between):  # the data has begun
+            return False
+        heads_values = any(2 * sum(not is_name(_cell(one, i)) for one in data) > len(data) for i in columns)
+        return heads_values or _count_headings(row, data) == len(columns) > _count_headings(header, data)
 
     def _size(self, row: Row) -> int:
         return len(_filled_columns(row) & self._required)
@@ -178,7 +257,7 @@ class _HeaderSearch:
             return next((row for row in names if self._score(row, first) > 1), clear[0])
         score, best = max(scores)
         if score >= 0:
-            raise _two_headers_error(first, best, _NAME_COLUMNS)
+            raise _two_headers_error(first, best)
         return first
 
     def _score(self, row: Row, rival: Row) -> int:
@@ -221,6 +300,23 @@ def _count_headings(row: Row, data: Sequence[Row]) -> int:
     return count
 
 
+def _could_head(row: Row, others: Sequence[Row]) -> bool:
+    """Return whether each cell is a name that its column does not repeat, or one of several years or dates."""
+    periods = {i for i, cell in enumerate(row.cells) if _is_period(cell)}
+    for i in _filled_columns(row):
+        cell, column = row.cells[i], [_cell(one, i) for one in others if one.line > row.line]
+        if i in periods:
+            if len(periods) < 2 or any(map(_is_period, column)):
+                return False
+        elif not is_name(cell) or is_null_marker(cell) or cell in column:
+            return False
+    return True
+
+
+def _is_period(cell: str) -> bool:
+    return bool(_YEAR.fullmatch(cell)) or cell_kind(cell) == "date"
+
+
 def _shape(row: Row, columns: Iterable[int]) -> tuple[str, ...]:
     return tuple(cell_kind(_cell(row, i)) for i in columns)
 
@@ -233,8 +329,23 @@ def _filled_columns(row: Row) -> set[int]:
     return {i for i, cell in enumerate(row.cells) if cell}
 
 
-def _two_headers_error(first: Row, second: Row, remedy: str) -> TocsinError:
-    return TocsinError(f"line {first.line} and line {second.line} could both be the header; {remedy}")
+def _used_columns(rows: Iterable[Row], width: int) -> set[int]:
+    return {i for row in rows if len(row.cells) == width for i in _filled_columns(row)}
+
+
+def _is_filled(row: Row) -> bool:
+    return any(row.cells) and not _DECLARATION.fullmatch(row.cells[0])
+
+
+def _offer(row: Row) -> str:
+    return f"; if line {row.line} is the header, pass --header-line {row.line}"
+
+
+def _two_headers_error(first: Row, second: Row, other_remedy: str = "") -> TocsinError:
+    return TocsinError(
+        f"line {first.line} and line {second.line} could both be the header; pass --header-line {second.line} or "
+        f"--header-line {first.line}{other_remedy}"
+    )
 
 
 def _fit(lines: Sequence[str], separator: str) -> tuple[int, int]:

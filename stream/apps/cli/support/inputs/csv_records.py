@@ -18,9 +18,9 @@ from tocsin.stream.apps.cli.support.inputs.csv_columns import (
     is_name,
     is_null_marker,
 )
-from tocsin.stream.apps.cli.support.inputs.csv_layout import Header, Row, find_header, read_rows
+from tocsin.stream.apps.cli.support.inputs.csv_layout import Header, Row, find_header, read_rows, stated_header
 from tocsin.stream.apps.cli.support.inputs.source import CHUNK_BYTES, Fragment, Line, Record, oversized
-from tocsin.stream.apps.cli.support.options import print_message, print_warning
+from tocsin.stream.apps.cli.support.options import UNSTATED, StatedFormat, print_message, print_warning
 from tocsin.stream.base.common.wording import format_count
 
 SAMPLE_LINES: Final = 20_000
@@ -28,7 +28,6 @@ SAMPLE_LINES: Final = 20_000
 
 _TOTAL = re.compile(r"(?:grand )?totals?:?|sum:?", re.IGNORECASE)
 _UNDECODED = re.compile("[\udc80-\udcff]")
-_NOT_UTF8 = 'is not UTF-8; save the file as "CSV UTF-8", or convert it with iconv'
 
 
 def decode_lines(lines: Iterable[Line]) -> Iterator[str]:
@@ -42,6 +41,8 @@ def csv_records(
     separator: str,
     limit: int,
     text_columns: Collection[str],
+    stated: StatedFormat = UNSTATED,
+    checked: Iterable[Line] = (),
     is_typed: Callable[[str], bool] | None = None,
     key: str | None = None,
 ) -> Iterator[Record]:
@@ -57,13 +58,18 @@ def csv_records(
         The largest size of a record in bytes.
     text_columns
         The columns that stay text, whatever they contain.
+    stated
+        The user's options. With a header line, the sample starts there.
+    checked
+        The lines whose encoding is checked before the first record, unless they are above the header.
     is_typed
         If the rows are not events, tells the only columns whose types are inferred.
     key
         A column that the header is known to have, in lower case.
     """
     csv.field_size_limit(max(limit, csv.field_size_limit()))
-    rows = read_rows(decode_lines(_whole(chain(sample, rest or ()), limit)), separator, limit + CHUNK_BYTES)
+    lines = decode_lines(_whole(chain(sample, rest or ()), limit))
+    rows = read_rows(lines, separator, limit + CHUNK_BYTES, stated.header_line or 1)
     known: list[Row] = []
     for row in rows:
         known.append(row)
@@ -71,9 +77,9 @@ def csv_records(
             break
     if not any(any(row.cells) for row in known):
         return
-    header = find_header(known, key)
-    headings = next(row.cells[: len(header.names)] for row in known if row.line == header.line)
-    _check_header(header, text_columns)
+    header = find_header(known, key) if stated.header_line is None else stated_header(known)
+    _check_encoding(header, _whole(checked, limit), stated)
+    _check_header(header, text_columns, is_typed is None)
     known = [row for row in known if row.line > header.line and any(row.cells)]
     if is_typed is not None:
         text_columns = [name for name in header.names if not is_typed(name)]
@@ -81,8 +87,8 @@ def csv_records(
     total = known.pop() if has_total else None
     columns = _columns(header, known, separator, text_columns, is_typed is None)
     for row in chain(known, rows):
-        if any(row.cells) and row.cells[: len(columns)] != headings:  # concatenated files repeat the header
-            yield _record(row, columns)
+        if any(row.cells) and row.cells[: len(columns)] != header.cells:  # concatenated files repeat the header
+            yield _record(row, columns, stated)
     if total is not None:
         yield Record(f"line {total.line}", b"", "the last row looks like a total, not an event; remove it")
 
@@ -95,14 +101,38 @@ def _whole(lines: Iterable[Line], limit: int) -> Iterator[Line]:
         yield line
 
 
-def _check_header(header: Header, text_columns: Collection[str]) -> None:
+def _check_encoding(header: Header, lines: Iterable[Line], stated: StatedFormat) -> None:
     if _UNDECODED.search("".join(header.names)):
-        raise TocsinError(f"the header in line {header.line} {_NOT_UTF8}")
+        raise TocsinError(_misencoded(f"the header in line {header.line}", stated))
+    for line in lines:
+        if line.number > header.line and _UNDECODED.search(line.text.decode(errors="surrogateescape")):
+            raise TocsinError(_misencoded(f"line {line.number}", stated))
+
+
+def _misencoded(subject: str, stated: StatedFormat) -> str:
+    if stated.encoding is not None:
+        return f"{subject} is not valid in the encoding {stated.encoding}; correct --encoding"
+    return (
+        f'{subject} is not UTF-8; save the file as "CSV UTF-8", or name its encoding, such as --encoding cp1252 for '
+        "Windows in Western Europe and the Americas"
+    )
+
+
+def _check_header(header: Header, text_columns: Collection[str], has_events: bool) -> None:
+    if header.titles:
+        ignored = f"ignored {format_count(header.titles, 'row')} above it{header.alternative}"
+        print_message(f"line {header.line} is the header; {ignored}")
+    if header.doubt:
+        print_warning(f"line {header.line} is read as the header, but {header.doubt}")
+    for cell, name in zip(header.cells, header.names, strict=True):
+        if cell and cell != name:
+            problem = f"the header in line {header.line} has the column {cell!r:.60} twice"
+            if not has_events:
+                raise TocsinError(f"{problem}; rename one")
+            print_warning(f"{problem}, so the later one is named {name!r:.70}")
     for name in text_columns:
         if name not in header.names:
             raise TocsinError(f"there is no column {name!r:.60}; the header has {', '.join(header.names)!r:.200}")
-    if header.titles:
-        print_message(f"line {header.line} is the header; ignored {format_count(header.titles, 'row')} above it")
 
 
 def _is_total(last: Row, others: Sequence[Row]) -> bool:
@@ -114,8 +144,8 @@ def _is_total(last: Row, others: Sequence[Row]) -> bool:
 def _columns(
     header: Header, rows: Sequence[Row], separator: str, text_columns: Collection[str], has_events: bool
 ) -> list[Column]:
-    table = [row.cells for row in rows if _fits(row, len(header.names))]
-    samples = [[cells[i] for cells in table if cells[i] not in ("", name)] for i, name in enumerate(header.names)]
+    table = [row.cells for row in rows if row.fits(len(header.names))]
+    samples = [[cells[i] for cells in table if cells[i] not in ("", name)] for i, name in enumerate(header.cells)]
     signs = [decimal_sign(cells, separator) for cells in samples]
     usual = set(signs) - {None}
     fallback = usual.pop() if len(usual) == 1 else None
@@ -125,17 +155,13 @@ def _columns(
     ]
 
 
-def _fits(row: Row, width: int) -> bool:
-    return len(row.cells) >= width and not any(row.cells[width:])
-
-
-def _record(row: Row, columns: Sequence[Column]) -> Record:
+def _record(row: Row, columns: Sequence[Column], stated: StatedFormat) -> Record:
     place = f"line {row.line}"
-    if not _fits(row, len(columns)):
+    if not row.fits(len(columns)):
         counts = f"the row has {format_count(len(row.cells), 'cell')}, but the header has {len(columns)}"
         return Record(place, b"", f"{counts}; give every column a cell, and quote cells that contain the separator")
     if _UNDECODED.search("".join(row.cells)):
-        return Record(place, b"", f"the row {_NOT_UTF8}")
+        return Record(place, b"", _misencoded("the row", stated))
     filled = [(column, cell) for column, cell in zip(columns, row.cells, strict=False) if cell]
     is_text = all(column.is_numeric and is_name(cell) for column, cell in filled)
     if is_text and not all(is_null_marker(cell) for _, cell in filled):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 import msgspec
@@ -11,7 +11,7 @@ import msgspec
 from tocsin.index.api.subscription_records import LABEL_PREFIX, NUMBER_FIELDS, read_fields
 from tocsin.stream.apps.cli.support.inputs.csv_records import csv_records
 from tocsin.stream.apps.cli.support.inputs.source import Line, Record
-from tocsin.stream.apps.cli.support.options import print_warning
+from tocsin.stream.apps.cli.support.options import StatedFormat, print_warning
 
 _ROW_NUMBERS = "column_1"
 """The name that the reader gives to a first column without one, which pandas and R fill with row numbers."""
@@ -21,12 +21,16 @@ _AS_FLOAT = re.compile(r"[0-9]+(?:[.,]0+|[.,][0-9]+[eE]\+[0-9]+)")
 
 
 def csv_subscriptions(
-    sample: Sequence[Line], rest: Iterator[Line] | None, separator: str, limit: int
+    sample: Sequence[Line],
+    rest: Iterator[Line] | None,
+    separator: str,
+    limit: int,
+    stated: StatedFormat,
+    checked: Iterable[Line],
 ) -> Iterator[Record]:
     """Yield a record for each row; see `csv_records`. Ids and labels stay text, so that 007 keeps its zeros."""
     warned: set[str] = set()
-    rows = csv_records(sample, rest, separator, limit, (), lambda name: _field_name(name) in NUMBER_FIELDS, key="id")
-    for record in rows:
+    for record in csv_records(sample, rest, separator, limit, (), stated, checked, _is_number_field, key="id"):
         yield record if record.problem else _to_subscription(record, warned)
 
 
@@ -45,6 +49,10 @@ def _to_subscription(record: Record, warned: set[str]) -> Record:
                 "export the column as digits only"
             )
     return Record(record.place, msgspec.json.encode(read_fields(row)))
+
+
+def _is_number_field(column: str) -> bool:
+    return _field_name(column) in NUMBER_FIELDS
 
 
 def _field_name(column: str) -> str:

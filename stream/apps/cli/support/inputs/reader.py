@@ -13,12 +13,13 @@ from typing import TYPE_CHECKING, BinaryIO, Final, TypeVar
 from tocsin.schemas.codecs.json_codec import decode_event
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.cli.support.feeds import read_feed, starts_feed
-from tocsin.stream.apps.cli.support.inputs.csv_layout import find_separator
+from tocsin.stream.apps.cli.support.inputs.csv_layout import declared_separator, find_separator
 from tocsin.stream.apps.cli.support.inputs.csv_records import SAMPLE_LINES, csv_records, decode_lines
 from tocsin.stream.apps.cli.support.inputs.json_records import JsonRecords, starts_array
 from tocsin.stream.apps.cli.support.inputs.source import Fragment, Line, Record, Source
 from tocsin.stream.apps.cli.support.inputs.wrappers import warn_of_wrapper
 from tocsin.stream.apps.cli.support.json_lines import open_lines
+from tocsin.stream.apps.cli.support.options import UNSTATED, StatedFormat
 from tocsin.stream.base.common.text_files import read_document
 
 if TYPE_CHECKING:
@@ -66,6 +67,11 @@ class RecordReader:
         Whether a file with a single event is a sign of such a wrapper.
     readers
         The subscriptions that the events are for, which decide the warnings about a Parquet file's columns.
+    stated
+        The header's line and the encoding, if the user has given them.
+    checks_encoding
+        Whether a CSV file with a row in another encoding is rejected before its first record. Of a pipe, only the first
+        lines are checked.
 
     Attributes
     ----------
@@ -82,8 +88,13 @@ class RecordReader:
         records: str | None = None,
         expects_many: bool = True,
         readers: Readers = None,
+        stated: StatedFormat = UNSTATED,
+        checks_encoding: bool = False,
     ) -> None:
-        self._source = Source(file)
+        self._source = Source(file, stated.encoding)
+        self._stated = stated
+        self._checks_encoding = checks_encoding
+        self._separator: str | None = None
         self._limit = limits.record_bytes
         self._has_events = has_events
         self._text_columns = text_columns
@@ -104,18 +115,32 @@ class RecordReader:
             from tocsin.stream.apps.cli.support.inputs.parquet_records import parquet_records
 
             self._select("a Parquet file", "row")
+            self._reject_header_line("a Parquet file")
             return parquet_records(source, self._limit, self._readers)
         if starts_feed(source.head.lstrip()) or (
             source.suffix in _FEED_SUFFIXES and _MARKUP.search(source.head) and not _JSON_START.match(source.head)
         ):
             self._select("XML", "item")
+            self._reject_header_line("XML")
             events = enumerate(read_feed(read_document(source.chunks(), self.name)), 1)
             return (Record(f"item {n}", json.dumps(event, ensure_ascii=False).encode()) for n, event in events)
-        return self._read_text(source.lines(self._limit))
+        lines, first = source.lines(self._limit), self._stated.header_line
+        return self._read_text(lines if first is None else self._skip_title(lines, first))
+
+    def _skip_title(self, lines: Iterator[Line], first: int) -> Iterator[Line]:
+        """Return the lines from the stated header on. Of the others, only a declared separator counts."""
+        for line in lines:
+            if line.number == 1 and (declared := declared_separator(line.text.decode(errors="replace"))):
+                self._separator = declared
+                if first == 1:
+                    raise TocsinError("line 1 declares the separator; correct --header-line, such as to 2")
+            if line.number >= first:
+                return chain([line], lines)
+        raise TocsinError(f"{self.name} has no line {first}; correct --header-line")
 
     def _read_text(self, lines: Iterator[Line]) -> Iterator[Record]:
         """Read JSON or CSV. Without a telling extension, input is CSV if it has columns and no line of JSON."""
-        is_csv = self._source.suffix in _CSV_SUFFIXES
+        is_csv = self._source.suffix in _CSV_SUFFIXES or self._stated.header_line is not None
         sample: list[Line] = []
         has_text = has_ended = False
         deadline, size = 0.0, 0
@@ -136,19 +161,21 @@ class RecordReader:
             has_ended = True
         csv.field_size_limit(max(self._limit, csv.field_size_limit()))
         texts = list(decode_lines(line for line in sample if len(line.text) <= self._limit))
-        separator = None if self._source.suffix in _JSON_SUFFIXES else find_separator(texts)
+        separator = None if self._source.suffix in _JSON_SUFFIXES else self._separator or find_separator(texts)
         if not is_csv and (separator is None or sum(bool(line.text.strip()) for line in sample) < 2):
             return self._read_json(chain(sample, lines))
         rest = None if has_ended else lines
+        checked = chain(sample, self._source.reread(self._limit) if rest else ()) if self._checks_encoding else ()
         if not self._has_events:
             from tocsin.stream.apps.cli.support.inputs.csv_subscriptions import csv_subscriptions
 
             self.unit = "row"
-            return csv_subscriptions(sample, rest, separator or ",", self._limit)
+            return csv_subscriptions(sample, rest, separator or ",", self._limit, self._stated, checked)
         self._select("a CSV file", "row")
-        return csv_records(sample, rest, separator or ",", self._limit, self._text_columns)
+        return csv_records(sample, rest, separator or ",", self._limit, self._text_columns, self._stated, checked)
 
     def _read_json(self, lines: Iterator[Line]) -> Iterator[Record]:
+        self._reject_header_line("JSON")
         records = JsonRecords(lines, self._limit, self._path or "")
         if self._path:
             self.unit = "item"
@@ -165,6 +192,10 @@ class RecordReader:
         if self._path:
             raise TocsinError(f"{self.name} is {description}, but --records names an array in JSON; omit the option")
         self.unit = unit
+
+    def _reject_header_line(self, description: str) -> None:
+        if self._stated.header_line is not None:
+            raise TocsinError(f"{self.name} is {description}, but --header-line is for CSV; omit the option")
 
 
 def decode_record(record: Record, decode: Callable[[bytes], Decoded]) -> Decoded:
@@ -205,11 +236,12 @@ def read_event(
     format_: str = "json",
     readers: Readers = None,
     text_columns: list[str] | None = None,
+    stated: StatedFormat = UNSTATED,
 ) -> Event:
     """Return the only event of a file, or of stdin for ``-``. ``time`` becomes its time, in microseconds."""
     with open_lines(name) as file:
         reader = RecordReader(
-            file, limits, text_columns=text_columns or (), records=records, expects_many=False, readers=readers
+            file, limits, True, text_columns or (), records, expects_many=False, readers=readers, stated=stated
         )
         found = iter(reader)
         first = next(found, None)

@@ -15,7 +15,7 @@ from pathlib import PurePath
 from typing import BinaryIO, Final, NamedTuple
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.apps.cli.support.options import read_error
+from tocsin.stream.apps.cli.support.options import UsageError, read_error
 from tocsin.stream.base.common.text_files import detect_encoding, encoding_error
 
 CHUNK_BYTES: Final = 1 << 16
@@ -74,7 +74,7 @@ def oversized(what: str, limit: int) -> str:
 
 
 class Source:
-    """An open file or pipe, decompressed if it is gzip.
+    """An open file or pipe, decompressed if it is gzip. A byte order mark overrides a stated ``encoding``.
 
     Attributes
     ----------
@@ -90,8 +90,10 @@ class Source:
         The number of bytes read from ``file``.
     """
 
-    def __init__(self, file: BinaryIO) -> None:
+    def __init__(self, file: BinaryIO, encoding: str | None = None) -> None:
         self.file = file
+        self._encoding = _check_encoding(encoding or "utf-8")
+        self._start = file.tell() if file.seekable() else None
         path = getattr(file, "name", None)
         self.name = path if isinstance(path, str) and path != "<stdin>" else "stdin"
         self.suffix = PurePath(self.name.lower().removesuffix(".gz")).suffix
@@ -122,6 +124,14 @@ class Source:
                 text = text.removeprefix(codecs.BOM_UTF8)  # concatenated files have several marks
             is_inside_line = is_fragment or (is_inside_line and not text)
             yield Fragment(number, text) if is_fragment else Line(number, text)
+
+    def reread(self, limit: int) -> Iterator[Line]:
+        """Yield all lines from the start, or none for a pipe. Afterwards, `lines` continues where it was."""
+        if self._start is not None and not self.is_pipe:
+            place = self.file.tell()
+            self.file.seek(self._start)
+            yield from Source(self.file, self._encoding).lines(limit)
+            self.file.seek(place)
 
     def _read(self) -> Iterator[bytes]:
         read = getattr(self.file, "read1", self.file.read)
@@ -156,16 +166,28 @@ class Source:
             raise TocsinError(f"the gzip data of {self.name} is truncated; copy the file again")
 
     def _transcode(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
-        encoding = detect_encoding(self.head)
+        detected = detect_encoding(self.head)
+        encoding = self._encoding if detected == "utf-8" else detected
         if encoding.startswith("utf-8"):
             yield from chunks
             return
-        decoder = codecs.getincrementaldecoder(encoding)()
+        # An undefined byte becomes invalid UTF-8, which costs only its record. In UTF-16 it can shift all that follows.
+        decoder = codecs.getincrementaldecoder(encoding)("strict" if encoding.startswith("utf") else "surrogateescape")
         try:
-            yield from (decoder.decode(chunk).encode() for chunk in chunks)
-            decoder.decode(b"", final=True)
-        except UnicodeDecodeError as error:
-            raise encoding_error(self.name, encoding, error.reason) from None
+            yield from (decoder.decode(chunk).encode(errors="surrogatepass") for chunk in chunks)
+            yield decoder.decode(b"", final=True).encode(errors="surrogatepass")
+        except UnicodeError as error:
+            problem = encoding_error(self.name, encoding, getattr(error, "reason", str(error)))
+            raise TocsinError(f"{problem}{', or correct --encoding' * (encoding != detected)}") from None
+
+
+def _check_encoding(name: str) -> str:
+    """Return the standard name of an encoding."""
+    try:
+        "a".encode(name)  # unlike the lookup, this rejects codecs such as base64
+        return codecs.lookup(name).name
+    except (LookupError, ValueError):
+        raise UsageError(f"--encoding {name!r:.40} is unknown; pass a name such as cp1252 or shift_jis") from None
 
 
 def _is_pipe(file: BinaryIO) -> bool:
