@@ -27,7 +27,6 @@ from tocsin.index.api.tables import is_table, list_cells
 from tocsin.schemas.codecs.scalars import exact_integer
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.numerals import shortest_decimal
-from tocsin.schemas.functions.record_types import TypeName
 
 ENCODING_ERRORS: Final = (TypeError, ValueError, RecursionError, TocsinError)
 
@@ -35,6 +34,14 @@ _NATIVE: Final = frozenset(
     {str, int, float, bool, type(None), bytes, bytearray, memoryview, date, datetime, time, UUID}
 )
 """The scalar types that msgspec writes as the table demands."""
+
+_BASE_TYPES: Final[tuple[tuple[type, Callable[[Any], object]], ...]] = (
+    (str, str.__str__),
+    (int, int.__int__),
+    (float, float.__float__),
+    (bytes, bytes.__bytes__),
+)
+"""The conversion of a subclass to its base. A constructor would call the subclass's method, which may give a label."""
 
 _DIVISION: Final = Context(prec=40)
 """Unlike Python's division it cannot overflow a double, and unlike the current context it is not the caller's."""
@@ -172,8 +179,11 @@ def _convert_scalar(value: Any) -> Any:
         return number if isinstance(number := exact_integer(value), int) else float(value)
     if isinstance(value, Fraction):
         return value.numerator if value.denominator == 1 else float(_DIVISION.divide(*value.as_integer_ratio()))
-    if isinstance(value, IPv4Address | IPv6Address | IPv4Network | IPv6Network | PurePath | TypeName):
+    if isinstance(value, IPv4Address | IPv6Address | IPv4Network | IPv6Network | PurePath):
         return str(value)
+    for base, copy_value in _BASE_TYPES:
+        if isinstance(value, base):
+            return copy_value(value)
     return NotImplemented
 
 
@@ -188,6 +198,9 @@ def _convert_numpy(value: Any) -> Any:
         return value.item()
     if isinstance(value, np.datetime64):
         return None if np.isnat(value) else str(np.datetime_as_string(value, "us", "UTC"))
+    if isinstance(value, np.ndarray) and value.dtype.names and not value.ndim and np.ma.isMaskedArray(value):
+        cells, mask = np.asarray(value), np.asarray(np.ma.getmaskarray(value))  # one masked cell would mask the row
+        return {name: np.ma.MaskedArray(cells[name], mask[name]) for name in value.dtype.names}
     if isinstance(value, np.ndarray):
         return list(value) if value.ndim else None if value is np.ma.masked else value[()]
     return {name: value[name] for name in value.dtype.names} if value.dtype.names else NotImplemented

@@ -17,7 +17,7 @@ import numpy as np
 
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.segment import Segment
-from tocsin.index.tools.attribute_problems import scoped_leaves
+from tocsin.index.tools.explain.element_names import scoped_leaves
 from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.expression import FIELDS, SELF, Exists, Leaf, NotExists
 from tocsin.schemas.functions.structure import parents_of

@@ -11,15 +11,15 @@ from typing import Literal
 import msgspec
 
 from tocsin.index.tools.explain.change_events import REPLICA_IDENTITY, describe_encoded_decimal, lacks_old_row
+from tocsin.index.tools.explain.element_names import describe_outer_name, full_name, scoped_leaves
 from tocsin.index.tools.explain.hints import find_hint
 from tocsin.index.tools.explain.mixed_elements import MixtureFinder
 from tocsin.index.tools.explain.wrong_types import wrong_type
-from tocsin.schemas.expression import SELF, Element, Expression, Leaf
+from tocsin.schemas.expression import Element, Expression, Leaf
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.functions.structure import element_events, fields_at, parents_of
-from tocsin.schemas.predicates import conditions_of, names_of
+from tocsin.schemas.predicates import names_of
 from tocsin.schemas.records import Event
-from tocsin.schemas.semantics.logic.flat_tree import flat_tree, is_leaf
 
 MAX_SUGGESTIONS = 20
 """The number of absent attributes for which a similar name is sought. Each search reads all names."""
@@ -67,9 +67,11 @@ def find_attribute_problems(expression: Expression, events: Sequence[Event]) -> 
             if name not in names and (name in problems or not any(fields_at(e.document(), name) for e in events))
         ]
         for name in absent:
-            if name not in problems and (problem := _below_null(name, names, events)):
+            if name in problems:
+                continue
+            if problem := _outer(name, leaf, scope, events) or _below_null(name, names, events):
                 problems[name] = problem
-            elif name not in problems:
+            else:
                 nearest = _nearest(name, names) if len(problems) < MAX_SUGGESTIONS else None
                 hints = _diagnose(find_hint, leaf, scope, events[:HINT_EVENTS]) if name == tested[0] else []
                 problems[name] = _absent(name, len(events), nearest, hints)
@@ -93,18 +95,9 @@ def tested_attributes(expression: Expression) -> list[str]:
     return list(dict.fromkeys(name for leaf, scope in leaves for name in _tested_names(leaf, scope)))
 
 
-def scoped_leaves(expression: Expression, scope: tuple[str, ...]) -> Iterator[tuple[Leaf, tuple[str, ...]]]:
-    """Yield all predicates, nested ones too, each with the arrays to whose elements it applies, outermost first."""
-    for node in flat_tree(expression).nodes:
-        if is_leaf(node):
-            yield node, scope
-            for condition in conditions_of(node):
-                yield from scoped_leaves(condition, (*scope, node.attribute) if isinstance(node, Element) else scope)
-
-
 def _tested_names(leaf: Leaf, scope: tuple[str, ...]) -> list[str]:
     """Return the full names of the attributes that a predicate reads. A bare ``*`` has no name."""
-    return [".".join(part for part in (*scope, name) if part != SELF) or SELF for name in names_of(leaf) if name]
+    return [full_name(scope, name) for name in names_of(leaf) if name]
 
 
 def _diagnose(
@@ -127,6 +120,13 @@ def _nearest(name: str, names: set[str]) -> str | None:
     moved = [known for known in folded if f".{known}".endswith(f".{wanted}") or wanted.endswith(f".{known}")]
     close = get_close_matches(wanted, moved, 1, 0) or get_close_matches(wanted, list(folded), 1)
     return folded[close[0]] if close else None
+
+
+def _outer(name: str, leaf: Leaf, scope: tuple[str, ...], events: Sequence[Event]) -> AttributeProblem | None:
+    """Return the problem of a name that events have only outside the elements. The nearest name would be itself."""
+    written = next(own for own in names_of(leaf) if full_name(scope, own) == name)
+    hints = filter(None, (describe_outer_name(written, scope, event) for event in events)) if scope else iter(())
+    return _absent(name, len(events), None, [hint]) if (hint := next(hints, None)) else None
 
 
 def _below_null(name: str, names: set[str], events: Sequence[Event]) -> AttributeProblem | None:

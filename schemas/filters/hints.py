@@ -292,7 +292,10 @@ def _name_without_quotes(context: ErrorContext) -> Diagnosis:
 
 def _malformed_word(context: ErrorContext) -> Diagnosis:
     if context.kind == "" and re.match(r"[\w.]", context.found):
-        if context.found[0].isdecimal() or context.found[0] == ".":
+        if re.fullmatch(r"0[xX][0-9a-fA-F]{1,64}", context.found):
+            kind = "number"
+            remedy = f"write {int(context.found, 16)}, or put a code in single quotes, which order it as text"
+        elif context.found[0].isdecimal() or context.found[0] == ".":
             kind, remedy = "number", "write an amount in digits only, and put a version, date or code in single quotes"
         else:
             kind, remedy = "name", operator_hints.QUOTE_THE_NAME

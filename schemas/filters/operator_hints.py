@@ -72,11 +72,21 @@ _AFTER_COLON: Final = (
 
 
 def amount(scene: ErrorContext) -> Diagnosis:
-    """Diagnose a number with a thousands separator or a currency sign. ``$1`` is more likely a parameter."""
+    """Diagnose a number with a comma or a currency sign. ``$1`` is more likely a parameter."""
     is_grouped = scene.before_kind == "NUMBER" and re.match(r",[0-9]{3}\b", scene.text[scene.start : scene.start + 5])
     has_sign = scene.value_wanted and re.match(r"[€£¥][0-9]|\$[0-9][0-9.]", scene.text[scene.start : scene.start + 3])
     if is_grouped or has_sign:
-        return "filter.syntax", "write a number without thousands separators or a currency sign, as in price > 1000.50"
+        return (
+            "filter.syntax",
+            "write a number without thousands separators or a currency sign, and with a decimal point, as in "
+            "price > 1000.50",
+        )
+    if scene.before_kind == "NUMBER" and (fraction := re.match(r",([0-9]+)", scene.text[scene.start : scene.end + 20])):
+        whole = str(scene.before).replace(".", "")
+        return (
+            "filter.syntax",
+            f'write a number with a decimal point, as in {whole:.40}.{fraction[1]}; list several values with "in"',
+        )
     return None
 
 

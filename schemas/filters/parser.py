@@ -20,6 +20,7 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, AtLeast, Element, Expression, Not, Or, Range
 from tocsin.schemas.filters.conditions import Condition, ConditionRules, TreeWithDepth
 from tocsin.schemas.filters.group_weights import WeightedGroup, apply_group_weights
+from tocsin.schemas.filters.misspellings import with_advice
 from tocsin.schemas.filters.operands import Operand, OperandRules, name_of, position_of, value_of
 from tocsin.schemas.filters.printer import MAX_DEPTH, TEXT_LIMITS, format_filter
 from tocsin.schemas.filters.record_conditions import RecordConditionRules
@@ -77,7 +78,9 @@ def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens, mode: Mo
     try:
         tree, _ = cast(TreeWithDepth, parser.parse(text))
     except UnexpectedInput:
-        raise syntax_error(parser, text) from None
+        raise with_advice(syntax_error(parser, text), text) from None
+    except ValidationError as error:
+        raise with_advice(error, text) from None
     finally:
         _MODE.reset(outer_mode)
     return apply_group_weights(tree, mode) if "^" in text else tree

@@ -34,6 +34,9 @@ _DRIVE_AND_WILDCARD: Final = re.compile(r"[A-Za-z]:\\([*?])")
 _POSITION: Final = re.compile(r"\.\d{1,2}(?=\.|\Z)|\[(?:-?\d+|\*)?\]")
 """A longer number is likelier a key, such as a status code or a year."""
 
+_SPACED_OPERATOR: Final = re.compile(r"\s(?:[-+*/%^]|\*\*)\s")
+"""Without the spaces, it is likelier a part of a name, as in ``km/h``."""
+
 _CHANGED_PATHS: Final = ".updatedFields."
 """In MongoDB's change events, the keys of this object are paths with positions, such as ``items.0.qty``."""
 
@@ -77,11 +80,21 @@ def describe_position(attribute: Attribute) -> str | None:
     )
 
 
+def describe_arithmetic(name: str) -> str | None:
+    """Return a message if a name in an alert policy looks like a calculation."""
+    if not _SPACED_OPERATOR.search(name):
+        return None
+    return (
+        f"the alert policy reads {name!r:.80} as the name of a field; it takes no functions or arithmetic, so publish "
+        "the result as a field of its own"
+    )
+
+
 def drop_refuted(warnings: Iterable[str], events: Iterable[Event]) -> list[str]:
-    """Return the warnings without those about a position in a name that one of the events has as a key."""
+    """Return the warnings without those about a position or an operator in a name that an event has as a key."""
     names = {name for event in events for name in event.attributes}
     keys = {key for name in names if _POSITION.search(name) for key in (name, *parents_of(name))}
-    refuted = tuple(filter(None, map(describe_position, keys)))
+    refuted = tuple(filter(None, (*map(describe_position, keys), *map(describe_arithmetic, names))))
     return [warning for warning in warnings if not warning.endswith(refuted)]
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
+from difflib import get_close_matches
 from typing import Final
 
 from tocsin.schemas.alerts import AlertPolicy, converted_attribute
@@ -15,7 +16,7 @@ from tocsin.schemas.functions.structure import fields_at, items_of
 from tocsin.schemas.predicates import chains_of, inputs_of, iterate_leaves, names_of
 from tocsin.schemas.records import Event
 from tocsin.schemas.traits import Reads
-from tocsin.schemas.validation.likely_mistakes import describe_position
+from tocsin.schemas.validation.likely_mistakes import describe_arithmetic, describe_position
 
 _NO_ATTRIBUTE: Final = re.compile(r"\w\(.*\)\Z|(?:\A|\.)\*\Z|\A\$(?!key\Z|topic\Z|headers\.)")
 """A function call, a wildcard, or a name with ``$`` that is none of a record's."""
@@ -139,7 +140,15 @@ def describe_name(name: str, known: Collection[str]) -> str | None:
         return f"{opening} a field, but events have no .keyword; write {name.removesuffix('.keyword')!r:.80}"
     if fields := sorted(other for other in known if other.startswith(f"{name}.")):
         return describe_object(name, fields[0])
-    return describe_position(name)
+    return describe_arithmetic(name) or describe_position(name)
+
+
+def describe_misspelt_name(name: str, attributes: Collection[str]) -> str | None:
+    """Return a warning if a matching event lacks a name in a policy, but has nearly the same one."""
+    folded = {known.casefold(): known for known in attributes}
+    if not (close := get_close_matches(name.casefold(), folded, 1, cutoff=0.8)):
+        return None
+    return f"a matching event lacks {name!r:.80}, which an alert policy reads; did you mean {folded[close[0]]!r:.80}?"
 
 
 def _remedy_for_text(policy: AlertPolicy) -> str:

@@ -108,9 +108,11 @@ def _check_degrees(leaf: GeoDistance | GeoBox, fields: tuple[str, ...]) -> None:
         what, limit = ("longitude", 180) if place % 2 else ("latitude", 90)
         degrees = getattr(leaf, field)
         if not abs(degrees) <= limit:  # true for NaN too
-            raise ValidationError(
-                "geo.range",
-                f"the {what} {format_number(degrees)} is not between -{limit} and {limit}; give degrees, with the "
-                "latitude before the longitude",
-                f".{field}",
-            )
+            remedy = "give degrees, with the latitude before the longitude"
+            if what == "longitude" and 180 < degrees <= 360:
+                remedy = (
+                    f"write {degrees - 360:.12g}; events beyond 180 are ignored too, so subtract 360 from such "
+                    "longitudes before you publish them"
+                )
+            problem = f"the {what} {format_number(degrees)} is not between -{limit} and {limit}"
+            raise ValidationError("geo.range", f"{problem}; {remedy}", f".{field}")

@@ -23,7 +23,7 @@ from tocsin.index.primitives.columns.joined_rows import Lookup, join
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
-from tocsin.schemas.validation.policy_warnings import describe_name, describe_several_keys
+from tocsin.schemas.validation.policy_warnings import describe_misspelt_name, describe_name, describe_several_keys
 from tocsin.stream.base.common.arrow_columns import from_arrow
 from tocsin.stream.kafka.encoding.alert_log import MAX_AHEAD, Matches, decode_matches
 from tocsin.stream.kafka.encoding.record_times import RecordTimes
@@ -123,7 +123,8 @@ class MessageWriter:
         """If there are many names, each message checks others."""
         names = [name for name in absent if name not in self._warnings]
         for name in random.sample(names, min(len(names), CHECKED_NAMES - len(self._warnings))):
-            self._warnings[name] = describe_name(name, block.events[absent[name]].attributes)
+            known = block.events[absent[name]].attributes
+            self._warnings[name] = describe_name(name, known) or describe_misspelt_name(name, known)
 
     def _check_keys(self, block: EventBlock, several: Mapping[str, int]) -> None:
         for name, row in several.items():

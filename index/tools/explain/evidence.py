@@ -7,7 +7,7 @@ from typing import NamedTuple, assert_never
 
 import msgspec
 
-from tocsin.index.tools.explain.hints import find_hint
+from tocsin.index.tools.explain.hints import find_hint, find_single_event_hint
 from tocsin.index.tools.explain.mixed_elements import Mixture
 from tocsin.index.tools.explain.units import values_of
 from tocsin.index.tools.explain.wrong_types import wrong_type
@@ -99,6 +99,7 @@ def evidence(leaf: Leaf, event: Event, mixtures: Sequence[Mixture] = ()) -> Evid
     found = _of_record(leaf, event) if isinstance(leaf, RecordLeaf) else _of_values(leaf, event)
     is_met = not leaf.traits.is_negative and leaf_holds(leaf, event)
     hint = find_hint(leaf, event) or next((one.message for one in mixtures if one.leaf is leaf), None)
+    hint = hint or find_single_event_hint(leaf, event)
     return found._replace(wrong_type=None if is_met else wrong_type(leaf, event), hint=hint)
 
 

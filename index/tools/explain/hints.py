@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 import msgspec
 
 from tocsin.index.tools.explain.change_events import describe_absent_field, describe_encoded_decimal
+from tocsin.index.tools.explain.element_names import find_outer_name
 from tocsin.index.tools.explain.rounding import describe_rounding
-from tocsin.index.tools.explain.text_hints import describe_keyword_miss, describe_pattern_miss
+from tocsin.index.tools.explain.text_hints import (
+    describe_case_miss,
+    describe_encoded_part,
+    describe_keyword_miss,
+    describe_pattern_miss,
+)
 from tocsin.index.tools.explain.units import describe_text_order, describe_wrong_unit
 from tocsin.schemas.expression import (
     FIELDS,
@@ -31,7 +37,7 @@ from tocsin.schemas.expression import (
 )
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.functions.structure import element_events, fields_at, is_array, items_of, parents_of
-from tocsin.schemas.predicates import chains_of, inputs_of
+from tocsin.schemas.predicates import chains_of, conditions_of, inputs_of
 from tocsin.schemas.records import Document, Event
 from tocsin.schemas.semantics.logic.flat_tree import flat_tree, is_leaf
 from tocsin.schemas.semantics.reference.oracle import leaf_holds
@@ -56,7 +62,7 @@ def find_hint(leaf: Leaf, event: Event) -> str | None:
     document = event.document()
     if hint := describe_encoded_decimal(leaf, document):
         return hint
-    if hint := _of_numbers(leaf, event):
+    if hint := describe_encoded_part(leaf, event) or _of_numbers(leaf, event):
         return hint
     for attribute in inputs_of(leaf).values():
         is_present = isinstance(attribute, str) and attribute in event.attributes  # which spares a search of the record
@@ -80,13 +86,27 @@ def find_hint(leaf: Leaf, event: Event) -> str | None:
     return None
 
 
+def find_single_event_hint(leaf: Leaf, event: Event) -> str | None:
+    """Like `find_hint`, for causes that also occur in some events of a right filter. Previews leave them out."""
+    return find_outer_name(leaf, event) or _of_case(leaf, event)
+
+
+def _of_case(leaf: Leaf, event: Event) -> str | None:
+    if not isinstance(leaf, Element | AtLeast):
+        return describe_case_miss(leaf, event)
+    events = element_events(event, leaf.attribute) if isinstance(leaf, Element) else [event]
+    return None if leaf_holds(leaf, event) else _first_inside(conditions_of(leaf), events, _of_case)
+
+
 def _of_numbers(leaf: Leaf, event: Event) -> str | None:
     return describe_text_order(leaf, event) or describe_wrong_unit(leaf, event) or describe_rounding(leaf, event)
 
 
-def _first_inside(args: Sequence[Expression], events: Sequence[Event]) -> str | None:
+def _first_inside(
+    args: Sequence[Expression], events: Sequence[Event], diagnose: Callable[[Leaf, Event], str | None] = find_hint
+) -> str | None:
     leaves = [node for arg in args for node in flat_tree(arg).nodes if is_leaf(node)]
-    return next(filter(None, (find_hint(leaf, event) for event in events for leaf in leaves)), None)
+    return next(filter(None, (diagnose(leaf, event) for event in events for leaf in leaves)), None)
 
 
 def _expects_object(leaf: Leaf, event: Event) -> bool:

@@ -1,20 +1,26 @@
-"""Diagnoses patterns and keywords that miss a text in which a reader would find them."""
+"""Diagnoses values, patterns and keywords that miss a text in which a reader would find them."""
 
 from __future__ import annotations
 
 import re
+from base64 import b64decode
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 
+import msgspec
+
 from tocsin.index.tools.html_text import html_to_text
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import Attribute, Keywords, Matches, Near
+from tocsin.schemas.expression import Attribute, Compare, In, Keywords, Leaf, Matches, Near
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_value
 from tocsin.schemas.functions.analysis import Analysis
 from tocsin.schemas.functions.patterns import compile_pattern, full_match
 from tocsin.schemas.functions.proximity import smallest_gap
+from tocsin.schemas.functions.structure import METADATA
 from tocsin.schemas.functions.words import normalise, undivided
+from tocsin.schemas.predicates import names_of
 from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_values
 from tocsin.schemas.semantics.reference.oracle_keywords import keywords_hold
@@ -47,6 +53,41 @@ def describe_keyword_miss(leaf: Keywords | Near, event: Event) -> str | None:
             "opposite result; remove the markup before you publish the event"
         )
     return _subdomain(leaf, source, texts) if isinstance(leaf, Keywords) else None
+
+
+def describe_case_miss(leaf: Leaf, event: Event) -> str | None:
+    """Return a message with a remedy if a leaf would find a value that differs only in case."""
+    if not isinstance(attribute := getattr(leaf, "attribute", None), str) or not (texts := _texts(event, attribute)):
+        return None
+    if getattr(leaf, "ignore_case", True) is False:
+        differs = leaf_holds(msgspec.structs.replace(leaf, ignore_case=True), event) != leaf_holds(leaf, event)
+        return 'the value differs only in case; add "ignore case"' if differs else None
+    is_equality = isinstance(leaf, Compare) and leaf.relation == "eq"
+    if (is_equality or isinstance(leaf, In)) and leaf_holds(leaf, event):
+        return None
+    wanted = _texts(event, leaf.other) if isinstance(leaf, Compare) and is_equality else getattr(leaf, "values", ())
+    exact = set(wanted)
+    lowered = {text.lower(): text for text in wanted if isinstance(text, str)}
+    if (text := next((one for one in texts if one not in exact and one.lower() in lowered), None)) is None:
+        return None
+    return (
+        f"{format_value(text):.80} differs from {format_value(lowered[text.lower()]):.80} only in case; to ignore "
+        f"that, compare lower({format_attribute(attribute)}) with lower case"
+    )
+
+
+def describe_encoded_part(leaf: Leaf, event: Event) -> str | None:
+    """Return a message if a leaf would find its value in a key or a header that Python has given as bytes."""
+    for name in (name for name in names_of(leaf) if name.partition(".")[0] in METADATA and _texts(event, name)):
+        with suppress(ValueError):
+            texts = tuple(b64decode(text, validate=True).decode() for text in _texts(event, name))
+            decoded = Event({**event.attributes, name: texts}, time=event.time)
+            if leaf_holds(leaf, event) == leaf.traits.is_negative != leaf_holds(leaf, decoded):
+                return (
+                    f"{format_attribute(name)} is the Base64 of {format_value(texts[0]):.80}; a Matcher reads bytes as "
+                    "Base64, but the job reads a key or a header as text, so decode the bytes first"
+                )
+    return None
 
 
 def _texts(event: Event, attribute: Attribute) -> list[str]:

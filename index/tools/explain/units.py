@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import islice, product
 from typing import Any, Final
 
 import msgspec
@@ -13,6 +14,7 @@ from tocsin.schemas.filters.leaf_printer import format_attribute, format_tree, f
 from tocsin.schemas.filters.text_order import describe_meant_leaves, find_meant_leaves
 from tocsin.schemas.functions.instants import END_OF_1970, from_epoch, to_datetime
 from tocsin.schemas.functions.numerals import to_number, wide_integers
+from tocsin.schemas.functions.pairs import MAX_PAIRS
 from tocsin.schemas.predicates import chains_of, inputs_of
 from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.reference.oracle import leaf_holds, leaf_values
@@ -39,6 +41,8 @@ _CODE_DIGITS: Final = 8
 
 _CODE: Final = re.compile(r"0[0-9]+|(?:19|20)[0-9]{2}(?:0[1-9]|1[0-2])[0-3][0-9](?:[0-9]{4}|[0-9]{6})?")
 """A padded code or a date, which a shorter bound compares by its beginning."""
+
+_HEX: Final = re.compile(r"0[xX][0-9a-fA-F]+")
 
 
 def time_remedies(number: Number, attribute: Attribute) -> list[str]:
@@ -70,12 +74,16 @@ def describe_text_order(leaf: Leaf, event: Event) -> str | None:
     """Return a message if a leaf orders numbers, versions or IP addresses as text."""
     if isinstance(leaf, Range):
         texts = [value for value in values_of(event, leaf.attribute) if isinstance(value, str)]
+        if hint := _describe_hex_order(texts, (leaf.gt, leaf.ge, leaf.lt, leaf.le)):
+            return hint
         if meant := find_meant_leaves(leaf, texts):
             return None if leaf_holds(meant[0], event) == leaf_holds(leaf, event) else describe_meant_leaves(meant)
         return _describe_quoted_bound(leaf, event)
     if not isinstance(leaf, Compare) or leaf.relation not in ("lt", "le", "gt", "ge"):
         return None
     sides = leaf.attribute, leaf.other
+    if hint := _describe_hex_order(*(values_of(event, side) for side in sides)):
+        return hint
     left, right = (_numerals(event, side) for side in sides)
     if not left or not right or _are_codes([*left, *right]) or all(wide_integers(values_of(event, s)) for s in sides):
         return None
@@ -98,6 +106,18 @@ def _describe_quoted_bound(leaf: Range, event: Event) -> str | None:
     if is_inverted or leaf_holds(numeric, event) == leaf_holds(leaf, event):
         return None
     return _describe_order(texts[0], limits[0], format_tree(numeric))
+
+
+def _describe_hex_order(left: Iterable[object], right: Iterable[object]) -> str | None:
+    """Diagnose hexadecimal texts whose lengths differ, or whose case changes their order."""
+    sides = ([text for text in side if isinstance(text, str) and _HEX.fullmatch(text)] for side in (left, right))
+    for first, second in islice(product(*sides), MAX_PAIRS):
+        if len(first) != len(second) or (first < second) != (first.lower() < second.lower()):
+            return (
+                f"{format_value(first):.80} and {format_value(second):.80} are ordered as text, in which '0x9' comes "
+                "after '0x10'; publish hexadecimal numbers as decimal ones, or pad all to one length, in one case"
+            )
+    return None
 
 
 def _describe_order(first: str, second: str, remedy: str) -> str:

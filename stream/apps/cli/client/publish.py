@@ -91,9 +91,8 @@ def publish(
                 reader = RecordReader(
                     lines,
                     settings.limits,
-                    True,
-                    text_column or (),
-                    records,
+                    text_columns=text_column or (),
+                    records=records,
                     stated=stated,
                     checks_encoding=not skip_bad,
                 )

@@ -56,7 +56,9 @@ def sample_of_file(
     chosen: list[tuple[int, int, Record, Event]] = []  # with the time and the position, which order them
     seen = refused = tombstones = nulls = 0
     with open_lines(name) as file:
-        reader = RecordReader(file, settings.limits, True, text_columns or (), records, readers=readers, stated=stated)
+        reader = RecordReader(
+            file, settings.limits, text_columns=text_columns or (), records=records, readers=readers, stated=stated
+        )
         for record in reader:
             try:
                 event = decode_record(record, lambda value: decode(value, *options))

@@ -112,6 +112,7 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         assert client.replace(client.subscriptions()).unchanged == 2
         (checkpoint := Path(job.settings.job.checkpoint_dir)).mkdir(exist_ok=True)
         store = CountStore(checkpoint)
+        store.add([(b"plain", 1, 0)])
         assert run("subscriptions", "get", "hot").stderr == ""
         store.add([(b"hot", 18, 0)])
         assert "they lack 'host'" in run("subscriptions", "get", "hot").stderr

@@ -241,7 +241,13 @@ def read_event(
     """Return the only event of a file, or of stdin for ``-``. ``time`` becomes its time, in microseconds."""
     with open_lines(name) as file:
         reader = RecordReader(
-            file, limits, True, text_columns or (), records, expects_many=False, readers=readers, stated=stated
+            file,
+            limits,
+            text_columns=text_columns or (),
+            records=records,
+            expects_many=False,
+            readers=readers,
+            stated=stated,
         )
         found = iter(reader)
         first = next(found, None)
