@@ -319,7 +319,8 @@ def _parse_limit(value: Any) -> Value:
     text = str(value) if isinstance(value, str | Decimal) or _is_number(value) else ""
     found = _CHANGE.fullmatch(text)
     if found is None or found[1] or found[3] or not 0 < (exact := Decimal(text)) <= MAX_OVER:
-        raise _invalid("over", f"is {describe_value(value)}; use a number above 0 and up to {MAX_OVER:.0e}")
+        remedy = f"use a number above 0 and up to {MAX_OVER:.0e}; for a higher limit, publish amounts in a larger unit"
+        raise _invalid("over", f"is {describe_value(value)}; {remedy}")
     if exact == int(exact):
         return int(exact)
     if exact != Decimal(repr(float(exact))) or 10**AMOUNT_PLACES % exact.as_integer_ratio()[1]:

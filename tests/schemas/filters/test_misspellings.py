@@ -63,6 +63,10 @@ def test_a_longitude_beyond_180_is_a_problem_in_events_too():
     assert "latitude before the longitude" in rejection_of("at within 1 km of (120, 5)")
 
 
+def test_the_cap_on_a_sum_advises_a_larger_unit():
+    assert "a larger unit" in rejection_of("a = 1", alert={"sum": "n", "over": 5 * 10**19, "within": "1h"})
+
+
 @pytest.mark.parametrize(
     "policy",
     [{"changed": "p - q"}, {"sum": "value / 1e18", "over": 5, "within": "1h"}, {"per": "n % 2", "cooldown": "1m"}],
