@@ -72,7 +72,7 @@ class ProtobufEventDecoder:
         if not value and schema_header is None:
             raise ValidationError("event.empty", "the event is empty; expected a Protobuf message")
         message = self._parse(value, schema_header)
-        fields, name = message_fields(message), message.DESCRIPTOR.full_name
+        fields, name = message_fields(message), type(message).DESCRIPTOR.full_name
         attributes, document = (
             flatten_typed(fields, name, False, limits) if self._adds_types else flatten_event(fields, limits)
         )

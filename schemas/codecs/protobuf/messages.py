@@ -53,8 +53,9 @@ def exact_fields(message: Any) -> dict[str, Any]:
 
 def _fields(message: Any, forms: _Forms) -> dict[str, Any]:
     """Convert only the fields that were sent. All empty messages of a type share a result, which must not change."""
-    sent = {one.name: _field_value(one, value, forms) for one, value in message.ListFields() if not one.is_extension}
-    defaults = _default_fields(message.DESCRIPTOR, tuple(sent))
+    listed = type(message).ListFields(message)  # on the message itself, a field can hide any such name
+    sent = {one.name: _field_value(one, value, forms) for one, value in listed if not one.is_extension}
+    defaults = _default_fields(type(message).DESCRIPTOR, tuple(sent))
     return defaults | sent if sent else defaults
 
 
@@ -114,8 +115,8 @@ def _message_value(name: str, message: Any, forms: _Forms) -> Any:
 
 
 def _is_variable_decimal(message: Any) -> bool:
-    fields = {field.name: type(getattr(message, field.name)) for field in message.DESCRIPTOR.fields}
-    return message.DESCRIPTOR.name == VARIABLE_DECIMAL and fields == {"scale": int, "value": bytes}
+    fields = {field.name: type(getattr(message, field.name)) for field in type(message).DESCRIPTOR.fields}
+    return type(message).DESCRIPTOR.name == VARIABLE_DECIMAL and fields == {"scale": int, "value": bytes}
 
 
 def _nanos(time: Any) -> int:

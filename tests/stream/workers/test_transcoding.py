@@ -144,6 +144,12 @@ def test_padded_message_indexes_do_not_each_get_the_buffers_of_a_scan(register):
     assert compare(how, values, names_of).count(False) == SCHEMAS_PER_BLOCK < len(values)
 
 
+@pytest.mark.parametrize("name", ["DESCRIPTOR", "ListFields"])
+def test_a_field_may_be_named_like_an_attribute_of_messages(register, name):
+    how, prefix = register(FILE.replace('"sku"', f'"{name}"'))
+    assert compare(how, [(prefix + LINE + tagged(1, 2, b"a"), [])], names_of) == [False]
+
+
 def test_logical_types_inside_a_variable_decimal_are_ignored():
     digits = {"type": "bytes", "logicalType": "decimal", "precision": 3, "scale": 1}
     decimal = record_of(scale={"type": "int", "logicalType": "date"}, value=digits) | {"name": "VariableScaleDecimal"}
