@@ -35,6 +35,7 @@ from tocsin.schemas.expression import (
     Within,
 )
 from tocsin.schemas.filters.like import like_leaf
+from tocsin.schemas.filters.long_lists import restore_runs
 from tocsin.schemas.filters.operands import Instant, Operand, name_of, position_of, text_of, value_of
 from tocsin.schemas.filters.printer import TEXT_LIMITS
 from tocsin.schemas.filters.text_order import describe_meant_leaves, find_meant_leaves
@@ -152,10 +153,10 @@ class ConditionRules(Generic[Part]):
         return self.leaf(operand, condition._replace(negated=not condition.negated))
 
     def items(self, parts: list[Item]) -> Items:
-        return _items(parts, None)
+        return _items(restore_runs(parts), None)
 
     def items_with_weight(self, parts: list[Any]) -> Items:
-        return _items(parts[:-1], parts[-1])
+        return _items(restore_runs(parts[:-1]), parts[-1])
 
     def weighted(self, parts: list[Token]) -> Item:
         return parts[0], parts[1]
@@ -267,7 +268,8 @@ class ConditionRules(Generic[Part]):
         return Condition(kind, members, {"pattern": (pattern,), "text": (pattern,)}, is_verbatim=False)
 
     def cidr(self, parts: list[Token]) -> Condition:
-        return Condition(Cidr, {"networks": tuple(map(text_of, parts))}, {"networks": parts})
+        networks = restore_runs(parts)
+        return Condition(Cidr, {"networks": tuple(map(text_of, networks))}, {"networks": networks})
 
     def has(self, parts: list[Any]) -> Condition:
         kinds = {part.type for part in parts if isinstance(part, Token)}

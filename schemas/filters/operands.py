@@ -16,6 +16,7 @@ from lark import Token
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import COUNT, FIELDS, Attribute, Derive
 from tocsin.schemas.filters.functions import INFIX_FUNCTIONS, SYNONYMS, UNITS, UNSUPPORTED_FUNCTIONS
+from tocsin.schemas.filters.long_lists import restore_runs
 from tocsin.schemas.filters.tokens import FOREIGN_KEYWORDS, PHRASES, example_of, note_on
 from tocsin.schemas.functions.derived import PUBLIC_FUNCTIONS, propose_function
 from tocsin.schemas.functions.instants import is_date, parse_instant
@@ -42,7 +43,7 @@ class FunctionCall(NamedTuple):
     @classmethod
     def of(cls, name: Token, args: Sequence[Any]) -> FunctionCall:
         """Return the call with these children of a rule as its arguments."""
-        return cls(name, (), args[0]) if args and isinstance(args[0], Operand) else cls(name, tuple(args))
+        return cls(name, (), args[0]) if args and isinstance(args[0], Operand) else cls(name, tuple(restore_runs(args)))
 
 
 class Operand(NamedTuple):

@@ -20,11 +20,12 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, AtLeast, Element, Expression, Not, Or, Range
 from tocsin.schemas.filters.conditions import Condition, ConditionRules, TreeWithDepth
 from tocsin.schemas.filters.group_weights import WeightedGroup, apply_group_weights
+from tocsin.schemas.filters.long_lists import LongLists
 from tocsin.schemas.filters.misspellings import with_advice
 from tocsin.schemas.filters.operands import Operand, OperandRules, name_of, position_of, value_of
 from tocsin.schemas.filters.printer import MAX_DEPTH, TEXT_LIMITS, format_filter
 from tocsin.schemas.filters.record_conditions import RecordConditionRules
-from tocsin.schemas.filters.syntax_errors import position_in, syntax_error
+from tocsin.schemas.filters.syntax_errors import check_syntax, position_in, syntax_error
 from tocsin.schemas.limits import DEFAULT_LIMITS
 from tocsin.schemas.records import Mode
 from tocsin.schemas.validation.calendar import is_cyclic
@@ -74,11 +75,14 @@ def parse_filter(text: str, tokens: int = DEFAULT_LIMITS.filter_tokens, mode: Mo
         leaf.
     """
     _check_length(text, tokens)
-    parser, outer_mode = _parser(), _MODE.set(mode)
+    parser, lists = _parser(), LongLists(text)
+    outer_mode = _MODE.set(mode)
     try:
-        tree, _ = cast(TreeWithDepth, parser.parse(text))
+        if lists.rest != text:  # finding a mistake in the rest is far quicker than reading the lists
+            check_syntax(parser, lists.rest)
+        tree, _ = cast(TreeWithDepth, lists.parse(parser))
     except UnexpectedInput:
-        raise with_advice(syntax_error(parser, text), text) from None
+        raise with_advice(syntax_error(parser, lists.rest), text) from None
     except ValidationError as error:
         raise with_advice(error, text) from None
     finally:

@@ -13,6 +13,7 @@ from lark import Lark, Token, Transformer
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.filters.conditions import MESSAGES, Condition, ConditionRules
+from tocsin.schemas.filters.long_lists import LongLists
 from tocsin.schemas.filters.misspellings import with_advice
 from tocsin.schemas.filters.operands import Operand, OperandRules, position_of
 from tocsin.schemas.filters.parser import build_parser
@@ -41,7 +42,7 @@ def locate_in_text(refused: ValidationError, text: str, root: str) -> Validation
     root
         The path of the tree's root, a prefix of the error's path.
     """
-    place = position_of(_token(cast(_Position, _parser().parse(text)), refused.path.removeprefix(root)))
+    place = position_of(_token(LongLists(text).parse(_parser()), refused.path.removeprefix(root)))
     return with_advice(ValidationError(refused.code, MESSAGES.get(refused.code, refused.message), place), text)
 
 

@@ -9,18 +9,18 @@ from __future__ import annotations
 
 import re
 
-_STRING = r"'[^']*+(?>''[^']*+)*+'"
-_NAME = r'"[^"]*+(?>""[^"]*+)*+"|`[^`]*+(?>``[^`]*+)*+`'
+STRING = r"'[^']*+(?>''[^']*+)*+'"
+NAME = r'"[^"]*+(?>""[^"]*+)*+"|`[^`]*+(?>``[^`]*+)*+`'
 NUMBER = r"(?:[0-9]++(?:\.[0-9]*+)?|\.[0-9]++)(?:[eE][+-]?[0-9]++)?"
-_SCALAR = rf"{_STRING}|{_NAME}|(?<![\w.]){NUMBER}(?![\w.])"
-_LIST = "|".join(rf"\(\s*+{item}(?>\s*+,\s*+{item}){{15,}}+\s*+\)" for item in (_STRING, f"[+-]?{NUMBER}"))
+_SCALAR = rf"{STRING}|{NAME}|(?<![\w.]){NUMBER}(?![\w.])"
+_LIST = "|".join(rf"\(\s*+{item}(?>\s*+,\s*+{item}){{15,}}+\s*+\)" for item in (STRING, f"[+-]?{NUMBER}"))
 
 LITERAL = re.compile(rf"(?=['\"`.0-9])({_SCALAR})")
 """A string, a quoted name, or a number. Its sign belongs to the shape, because it can also be an operator."""
 
 LITERAL_OR_LIST = re.compile(rf"(?=['\"`.0-9(])({_SCALAR}|{_LIST})")
 
-LIST_ITEM = re.compile(rf"{_STRING}|[+-]?{NUMBER}")
+LIST_ITEM = re.compile(rf"{STRING}|[+-]?{NUMBER}")
 
 _LONG_TEXT = 512
 """A shorter text with a weight is not searched for lists, because a template cannot weight a whole list."""
@@ -44,9 +44,9 @@ _match_subject = re.compile(
 
 _UNUSUAL = re.compile(r";|--|/\*")
 
-_COMMENT = r"--[^\n]*+|/\*[^*]*+\*++(?>[^/*][^*]*+\*++)*+/"
+COMMENT = r"--[^\n]*+|/\*[^*]*+\*++(?>[^/*][^*]*+\*++)*+/"
 _QUOTED_OR_COMMENT = re.compile(
-    rf"({_STRING}|{_NAME}|['\"`].*)|(?>{_COMMENT})(?!\s*+(?i:km|mi?)\b)|(--.*|/\*.*)", re.DOTALL
+    rf"({STRING}|{NAME}|['\"`].*)|(?>{COMMENT})(?!\s*+(?i:km|mi?)\b)|(--.*|/\*.*)", re.DOTALL
 )
 """A comment before a unit stays, because a distance may contain spaces but no comment. So does all that follows it."""
 

@@ -45,9 +45,19 @@ def position_in(text: str, start: int) -> str:
     return f"line {text.count(chr(10), 0, start) + 1}, column {start - text.rfind(chr(10), 0, start)}"
 
 
-def _error_context(parser: Lark, text: str) -> ErrorContext:
+def check_syntax(parser: Lark, text: str) -> None:
+    """Raise Lark's error for a text with a syntax error, without running the grammar actions."""
+    _create_stepper(parser, text).resume_parse()
+
+
+def _create_stepper(parser: Lark, text: str) -> Any:
     stepper: Any = parser.parse_interactive(text)  # half of its methods are not typed
     stepper.parser_state.parse_conf.callbacks = {}  # skip building the tree, a third of the time
+    return stepper
+
+
+def _error_context(parser: Lark, text: str) -> ErrorContext:
+    stepper = _create_stepper(parser, text)
     last: deque[Token] = deque(maxlen=3)
     try:
         for token in stepper.iter_parse():

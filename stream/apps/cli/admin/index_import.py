@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, BinaryIO, Protocol
 import msgspec
 import typer
 
+from tocsin.schemas.codecs.json_nesting import require_shallow
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.cli.client.subscribe import TimeoutOption, require_json
 from tocsin.stream.apps.cli.support.json_lines import open_lines, reading_progress
@@ -293,7 +294,7 @@ def split_id(line: bytes) -> tuple[str, bytes]:
 
 def _split(line: bytes) -> tuple[bytes | msgspec.Raw, bytes]:
     try:
-        members = _members_decoder.decode(line)
+        members = _members_decoder.decode(require_shallow(line, 1_000))  # Python 3.11 stops near there
     except RecursionError:
         leading = _leading_id.match(line)
         if leading is None:
