@@ -9,7 +9,7 @@ import msgspec
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Element, Expression, Leaf, Not, Or
-from tocsin.schemas.limits import DEFAULT_LIMITS, NO_LIMITS, Limits, format_number
+from tocsin.schemas.limits import DEFAULT_LIMITS, Limits, format_number
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.validation.common import check_weight
 from tocsin.schemas.validation.cost import CostMeter, active_meter, is_free
@@ -150,7 +150,8 @@ def validate_predicate(predicate: Expression, limits: Limits, mode: Mode) -> Val
 def _check_tree(expression: Expression, limits: Limits, path: str, mode: Mode | None) -> tuple[int, float]:
     """Validate a tree; return its number of leaves and the sum of its weight magnitudes, 1 for an omitted weight."""
     count, total = 0, 0.0
-    with (meter := active_meter(limits)):
+    with active_meter(limits):
+        meter = CostMeter.for_limits(limits)
         for count, (node, trail, is_inner) in enumerate(_leaves(expression, limits, path), 1):
             if count > limits.leaves:
                 raise too_many_leaves(limits, format_path(trail, path))
@@ -158,7 +159,7 @@ def _check_tree(expression: Expression, limits: Limits, path: str, mode: Mode | 
                 if is_inner:
                     _check_no_weight(node)
                 total += check_leaf(node, limits, "all" if is_inner else mode)
-                if meter.limits.cost < NO_LIMITS.cost:
+                if meter is not None:
                     meter.add(node, is_whole=False)  # the leaves inside come next, once their depth is checked
             except ValidationError as error:
                 raise ValidationError(error.code, error.message, format_path(trail, path) + error.path) from None
