@@ -14,7 +14,7 @@
 ##   make coverage       run the tests of CI, and report line coverage by package and the unreached functions
 ##   make faults         inject N=50 faults into a job under load, and count lost, duplicated and wrong notifications
 ##   make soak           run a job under subscription churn for MINUTES=10, and report latency, memory, files and errors
-##   make fuzz           fuzz the decoders, and check the time and memory of costly records, for MINUTES=10 each
+##   make fuzz           fuzz the decoders, the kernels for Avro and Protobuf, and the cost of records, for MINUTES=10 each
 ##   make fuzz-matching  fuzz the engine, Matcher and the worker, and loading against the oracle for MINUTES=10 each
 ##   make upgrade-test   kill a job of each earlier release mid-batch and resume it on the present code
 ##   make release-check  run the checks of a release that have not passed on the present code
@@ -157,6 +157,8 @@ papers: $(VENV)/.has-kernels
 
 fuzz: $(VENV)/.has-dev
 	NUMBA_BOUNDSCHECK=1 $(BIN)/python -m tests.fuzz.decoders --minutes $(MINUTES) $(ARGS)
+	NUMBA_BOUNDSCHECK=1 $(BIN)/python -m tests.fuzz.transcoding avro --minutes $(MINUTES) $(ARGS)
+	NUMBA_BOUNDSCHECK=1 $(BIN)/python -m tests.fuzz.transcoding protobuf --minutes $(MINUTES) $(ARGS)
 	TOCSIN_COMPILE=inline $(BIN)/python -m tests.fuzz.growth --minutes $(MINUTES) $(ARGS)
 
 fuzz-matching: $(VENV)/.has-kernels

@@ -6,10 +6,11 @@ from benchmarks.figures import run
 from benchmarks.figures.pages import PAGES, fill_page
 from benchmarks.figures.results import JOB, LIBRARY, PARTS, Figures, Setting, read_figures
 from benchmarks.figures.tables import format_sections
+from benchmarks.formats import run as formats
 from benchmarks.scaling.backlogs import format_simulation
 from benchmarks.scaling.report import format_scaling, read_scaling
 from benchmarks.support.releases import ROOT
-from benchmarks.support.results import VARIABLE, write_json
+from benchmarks.support.results import VARIABLE, read_rows, write_json
 from benchmarks.support.samples import format_ratio, format_rounded, format_spread, needs_repeat
 from tocsin.schemas.errors import TocsinError
 
@@ -19,6 +20,7 @@ STORED = ROOT / "benchmarks" / "results" / "figures.json"
 def test_the_pages_have_every_table_of_the_stored_run():
     figures = read_figures(STORED)
     sections = format_sections(figures) | format_scaling(read_scaling(STORED.with_name("scaling.json")))
+    sections["formats"] = formats.format_costs(read_rows(STORED.with_name("formats.json"), formats.Row))
     sections |= format_simulation(STORED.with_name("simulated-backlogs.json"))
     pages = [page.read_text(encoding="utf-8") for page in PAGES]
     assert [figures.settings[part].scale for part in PARTS] == [1, 1]
