@@ -466,6 +466,7 @@ def test_the_job_warns_once_about_a_name_in_a_policy_that_has_no_value(job_with,
         {"per": "host", "on_change": True},
         {"count": 2, "within": "1m", "distinct": "user"},
         {"per": ["zone.keyword", "absent"], "cooldown": "1m"},
+        {"per": "Zone", "on_change": True},
     ]
     job.subscribe({f"s{number}": {"filter": "x = 1", "alert": policy} for number, policy in enumerate(policies)})
     job.start()
@@ -475,6 +476,8 @@ def test_the_job_warns_once_about_a_name_in_a_policy_that_has_no_value(job_with,
     job.run.settle()
     host, user, zone = sorted(line for line in job.run.log if line.startswith("warning: the alert policy reads"))
     assert ("'host.name'" in host, "'user.id'" in user, "write 'zone'" in zone) == (True, True, True)
+    (misspelt,) = (line for line in job.run.log if "a matching event lacks" in line)
+    assert misspelt.endswith("'Zone', which an alert policy reads; did you mean 'zone'?")
 
 
 @pytest.mark.parametrize("shards", [1, pytest.param(3, marks=pytest.mark.exhaustive)])

@@ -111,7 +111,12 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         assert [one.alert for one in client.subscriptions()] == [HOT, None]
         assert client.replace(client.subscriptions()).unchanged == 2
         (checkpoint := Path(job.settings.job.checkpoint_dir)).mkdir(exist_ok=True)
-        CountStore(checkpoint).set_alerts([(b"hot", 1, 2, 3, 4, 5, 6, 7)], None)
+        store = CountStore(checkpoint)
+        store.add([(b"plain", 1, 0)])
+        assert run("subscriptions", "get", "hot").stderr == ""
+        store.add([(b"hot", 18, 0)])
+        assert "they lack 'host'" in run("subscriptions", "get", "hot").stderr
+        store.set_alerts([(b"hot", 1, 2, 3, 4, 5, 6, 7)], None)
         counts = {"keys": 1, "alerts": 2, "suppressed": 3, "evicted": 4, "late": 5, "unrelated": 6, "ignored": 7}
         assert (client.alert_count("hot"), client.alert_count("plain")) == (library.AlertCount("hot", **counts), None)
         assert (counts | {"alert": HOT, "paused": True}).items() <= json.loads(
@@ -119,6 +124,7 @@ def test_a_policy_survives_lookups_export_import_and_replacement(broker, tmp_pat
         ).items()
         warned = run("subscriptions", "get", "hot").stderr
         assert ("6 runs were ended" in warned, "ignored late events" in warned) == (True, True)
+        assert "they lack" not in warned
         assert "keys" not in run("subscriptions", "get", "plain").stdout
         for command in (("subscriptions", "list"), ("index", "export")):
             lines = run(*command).stdout
