@@ -10,6 +10,7 @@ from datetime import date, datetime
 from decimal import Decimal
 from functools import cache, partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from importlib import import_module
 from io import BytesIO
 from typing import Any, NamedTuple
 
@@ -64,12 +65,12 @@ def _connect_schema(field: Field) -> dict[str, Any]:
 @cache
 def protobuf_files() -> Any:
     """Return a ``FileDescriptorSet`` whose last file has the event as its first message."""
-    from confluent_kafka.schema_registry.confluent.types.decimal_pb2 import Decimal as DecimalMessage
     from google.protobuf.descriptor_pb2 import FileDescriptorSet
     from google.protobuf.timestamp_pb2 import Timestamp
 
+    decimal = import_module("confluent_kafka.schema_registry.confluent.types.decimal_pb2").Decimal
     files = FileDescriptorSet()
-    for imported in (Timestamp, DecimalMessage):
+    for imported in (Timestamp, decimal):
         imported.DESCRIPTOR.file.CopyToProto(files.file.add())
     own = files.file.add(name="change.proto", syntax="proto3", dependency=[file.name for file in files.file])
     _add_message(own, CHANGE)
