@@ -21,7 +21,7 @@ import time
 from collections import Counter
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -42,10 +42,12 @@ from tocsin.stream.commit.run_claim import task_id
 from tocsin.stream.commit.task_rows import Batches, TaskInput, WorkerFunction, drain, is_error, peek_slot
 from tocsin.stream.commit.transaction_errors import FENCED, cause_of
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.cleanup_calls import call_without_context
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand, Unavailable
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.formats.transaction_parts import RECORD_KINDS, Row, batch_of, rows_of
+from tocsin.stream.kafka.logins import login_clause
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.kafka.producer import Producer
 
@@ -175,15 +177,24 @@ def commit_partition(plan: CommitPlan, function: WorkerFunction, batches: Batche
     """
     slot, batches = peek_slot(SourceTopics(plan.settings.topics.event_topics), batches)
     if slot is not None and plan.committed.get(slot, 0) < plan.end[slot]:
-        output, source = PartitionOutput(plan, slot), TaskInput(batches)
-        try:
-            results = output.commit(function(source), source)
-        finally:
-            output.close()
+        results, outcome = _run_task(plan, slot, function, TaskInput(batches))
         drain(batches)
         yield from results
-        yield rows.struct_row(Kind.OUTCOME, output.outcome)
+        yield rows.struct_row(Kind.OUTCOME, outcome)
     drain(batches)
+
+
+def _run_task(
+    plan: CommitPlan, slot: int, function: WorkerFunction, source: TaskInput
+) -> tuple[list[pa.RecordBatch], Outcome]:
+    try:
+        output = PartitionOutput(plan, slot)
+    except KafkaException as exception:  # a producer without a token cannot even be created
+        text = exception.args[0].str() + login_clause(plan.settings)
+        outcome = Outcome(slot, plan.committed.get(slot, 0), error=(exception.args[0].code(), text, 0.0))
+        return [rows.record_batch(Kind.POSTPONED, [None], [f"a task has no producer: {text}".encode()])], outcome
+    with closing(output):
+        return output.commit(function(source), source), output.outcome
 
 
 class PartitionOutput:
@@ -241,9 +252,12 @@ class PartitionOutput:
             elif error.code() not in FENCED and (blamed := self._writer.blame()):
                 self.outcome.blamed = blamed
                 return [self._postpone(next(iter(blamed.values())))]
-            self.outcome.error = error.code(), error.str(), self._age()
+            with suppress(KafkaException):
+                call_without_context(self._producer.poll, 0)  # reports a failed login
+            login = login_clause(self._plan.settings)
+            self.outcome.error = error.code(), error.str() + login, self._age()
             _groups.clear()  # a consumer that has lost its broker repeatedly can stall permanently
-            return [self._postpone(f"{error.str()} ({error.name()})")]
+            return [self._postpone(f"{error.str()} ({error.name()}){login}")]
         kept = [row for row in self._summary if row[0] not in (Kind.COMMIT_BOUNDARY, Kind.TOPIC)]
         return [batch_of(kept)] if kept else []
 

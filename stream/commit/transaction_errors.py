@@ -12,6 +12,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.acls import check_acls
 from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.errors import COMPRESSION_ERRORS, COMPRESSION_REMEDY, as_acl_error
+from tocsin.stream.kafka.logins import LOGIN_FAILED, login_clause
 
 FENCED = (KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH)
 """Errors of a producer whose transactional id was taken over, or whose transaction timed out."""
@@ -55,7 +56,7 @@ def transaction_error(settings: Settings, name: str, error: KafkaError, seconds:
         if error.code() in COMPRESSION_ERRORS:
             remedy = f"; {COMPRESSION_REMEDY}"
         if has_timed_out or error.retriable() or error.code() in _TIMEOUTS:
-            remedy += _blockage(settings)
+            remedy += "" if LOGIN_FAILED in error.str() else _blockage(settings)  # a task has named its own
         return TocsinError(f"the Kafka transaction of {name} failed: {error.str()} ({error.name()}){remedy}")
     if has_timed_out:
         return Fenced(
@@ -94,7 +95,9 @@ def describe_output(topic: str, partition: int, next_offset: int) -> str:
 
 
 def _blockage(settings: Settings) -> str:
-    """Return a further clause for the message of a timeout, if a destination may have caused it."""
+    """Return a further clause for the message of a timeout, if a login or a destination may have caused it."""
+    if clause := login_clause(settings):
+        return clause
     with deadline.within(EXPLAIN_SECONDS):
         return "".join(f"; {sentence}" for sentence in explain_blockage(settings))
 

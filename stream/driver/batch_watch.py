@@ -15,6 +15,7 @@ from tocsin.stream.base.config.query_names import EVENTS, SUBSCRIPTIONS
 from tocsin.stream.commit.checkpoint import batch_end_offsets
 from tocsin.stream.driver.context import JobContext
 from tocsin.stream.driver.work_watch import WorkWatch
+from tocsin.stream.kafka.logins import login_clause
 from tocsin.stream.monitoring.instances import StalledBatch
 from tocsin.stream.queries.running_queries import RunningQueries
 from tocsin.stream.state.startup.preparation import StartupState
@@ -62,9 +63,11 @@ class BatchWatch:
             (SUBSCRIPTIONS, prepared.subscriptions_output, progress.steps),
             (EVENTS, prepared.events_output, progress.awaited_steps),
         )
+        login = login_clause(self._context.settings).removeprefix("; ")
+        cause = next(iter(progress.postponements.copy().values()), login)
         for (query, output, steps), batch in zip(watched, self._queries.running_batches(), strict=False):
             total = steps + output.budget.steps + self._new_work
-            warning = self._context.state.stalls.observe(query, batch, output.committed, total)
+            warning = self._context.state.stalls.observe(query, batch, output.committed, total, cause)
             if warning is not None:
                 self._context.log(f"error: {warning}")
         self._report_delays([text for _, output, _ in watched for text in output.describe_delays()])

@@ -11,8 +11,9 @@ from tocsin.stream.base.config.job_log import get_logger
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.java_properties import java_properties
+from tocsin.stream.kafka.logins import LoginReporter, login_key, login_of
 from tocsin.stream.kafka.repeated_errors import RepeatedErrors
-from tocsin.stream.kafka.token_callback import CALLBACK, TokenCallback
+from tocsin.stream.kafka.token_callback import ARGUMENT, CALLBACK, TokenCallback
 
 Configuration = dict[str, Any]
 
@@ -46,11 +47,23 @@ def common(settings: Settings) -> Configuration:
         "client.id": "tocsin",
         "logger": LOG,
         **client,
-        **({CALLBACK: TokenCallback(client[CALLBACK])} if CALLBACK in client else {}),
+        **credentials(settings),
         "bootstrap.servers": settings.kafka.bootstrap_servers,
         # Otherwise even a metadata request creates a missing topic, with the brokers' partition count and retention.
         "allow.auto.create.topics": False,
     }
+
+
+def credentials(settings: Settings) -> Configuration:
+    """Return the part of `common` that can change while the process runs. Without TLS and SASL, it is empty."""
+    client = resolve_table("kafka.client", settings.kafka.client)
+    if client.get("security.protocol", "plaintext").lower() == "plaintext" and CALLBACK not in client:
+        return {}
+    token = client.get(CALLBACK, ""), client.get(ARGUMENT, "")
+    reporter = LoginReporter(login_key(settings), login_of(settings).generation, token)
+    callback = {CALLBACK: TokenCallback(client[CALLBACK], reporter)} if CALLBACK in client else {}
+    secrets = {name: value for name, value in client.items() if name.startswith(("ssl.", "sasl."))}
+    return {**secrets, **callback, "error_cb": reporter}
 
 
 def producer(settings: Settings) -> Configuration:

@@ -38,6 +38,7 @@ from tocsin.stream.kafka.client_config import (
 )
 from tocsin.stream.kafka.errors import ConnectionErrors, as_acl_error, configuration_error, unreachable_error
 from tocsin.stream.kafka.finalization import AdminClient
+from tocsin.stream.kafka.logins import is_login_error
 from tocsin.stream.kafka.token_callback import check_callback
 
 __all__ = [
@@ -128,11 +129,16 @@ def admin(settings: Settings, contact: ConnectionErrors | None = None) -> AdminC
     TocsinError
         A property in ``kafka.client`` is unknown or has an invalid value.
     """
-    # A first contact has only the bootstrap addresses. Starting over with them would repeat a rejected login at once.
-    first_contact = {} if contact is None else {"error_cb": contact, "metadata.recovery.strategy": "none"}
+    configuration = common(settings)
+    if contact is not None:
+        contact.report = configuration.get("error_cb", contact.report)
+        # A first contact has only the bootstrap addresses. Starting over with them would repeat a rejected login.
+        configuration |= {"error_cb": contact, "metadata.recovery.strategy": "none"}
     try:
-        return AdminClient(common(settings) | first_contact)
+        return AdminClient(configuration)
     except KafkaException as error:
+        if is_login_error(error.args[0]):  # the token callback has failed
+            raise unreachable_error(settings, error) from error
         raise configuration_error(error) from error
 
 
@@ -197,9 +203,15 @@ class BrokerMetadata:
         TocsinError
             The brokers do not respond, or deny access.
         """
-        return request_or_raise(
-            self._settings, lambda: question(self._admin), self._rights.get(about, "Describe"), about
-        )
+
+        def attempt() -> Answer:
+            try:
+                return question(self._admin)
+            except KafkaException:
+                call_without_context(self._admin.poll, 0)  # reports a failed login
+                raise
+
+        return request_or_raise(self._settings, attempt, self._rights.get(about, "Describe"), about)
 
     def partitions(self, topic: str) -> int:
         """Return a topic's number of partitions, cached until `clear_cache` is called."""

@@ -286,18 +286,20 @@ class Destinations:
         return Destination(Rejection("destination.unavailable", message))
 
 
-def explain_blockage(settings: Settings) -> list[str]:
+def explain_blockage(settings: Settings, kept: Callable[[], TopicDescriptions] | None = None) -> list[str]:
     """Return a sentence that names the destinations which could keep a transaction from ending, if there are any.
 
     A later run does not know what the transaction has written, so this asks for all topics. A failure finds none.
+    ``kept`` returns a client to use instead of a new one.
     """
     permitted = settings.permitted_topics
     if not (settings.job.forwards or permitted.prefixes):
         return []
     with suppress(KafkaException, TocsinError):
-        descriptions = TopicDescriptions(clients.common(settings))
-        descriptions.refresh(descriptions.list_degraded(permitted.__contains__), seconds=0)
-        if absent := {topic: found.absent for topic, found in descriptions.known.items() if found.absent}:
+        descriptions = TopicDescriptions(clients.common(settings)) if kept is None else kept()
+        descriptions.refresh(degraded := descriptions.list_degraded(permitted.__contains__), seconds=0)
+        known = descriptions.known.items()
+        if absent := {topic: found.absent for topic, found in known if found.absent and topic in degraded}:
             return [
                 f"{_describe_outage(absent, frozenset[int]().union(*absent.values()))}; if that began during a "
                 f"transaction, Kafka completes no other until that has ended or the topic is deleted"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Callable
 from typing import Final
 
 from confluent_kafka import KafkaError, KafkaException
@@ -13,17 +14,9 @@ from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.secrets import redact
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.java_oauth import uses_oidc
+from tocsin.stream.kafka.logins import ALERT, is_login_error, login_clause
+from tocsin.stream.kafka.logins import AUTHENTICATION_ERRORS as AUTHENTICATION_ERRORS  # a name of earlier releases
 from tocsin.stream.kafka.token_callback import CALLBACK
-
-AUTHENTICATION_ERRORS: Final = (KafkaError._AUTHENTICATION, KafkaError._SSL, KafkaError.SASL_AUTHENTICATION_FAILED)
-"""Errors that are not retried: retries would only fill the brokers' logs or lock the account."""
-
-ALERT: Final = "SSL alert number"
-"""Marks an error in which the broker closed the connection over a missing or untrusted client certificate.
-
-With TLS 1.3 that happens after the client considers the handshake complete, so the error code only reports a lost
-connection.
-"""
 
 AUTHORIZATION_ERRORS: Final = {
     KafkaError.TOPIC_AUTHORIZATION_FAILED: "topic",
@@ -48,15 +41,17 @@ class BrokersUnreachable(RetriableError):
 
 
 class ConnectionErrors:
-    """A client's ``error_cb`` that remembers the first authentication or TLS failure."""
+    """A client's ``error_cb`` that remembers the first authentication or TLS failure, and passes it to ``report``."""
 
     def __init__(self) -> None:
+        self.report: Callable[[KafkaError], None] = lambda _: None
         self._failure: KafkaError | None = None
 
     def __call__(self, error: KafkaError) -> None:
         """Remember the error if it is an authentication or TLS failure."""
-        if (error.code() in AUTHENTICATION_ERRORS or ALERT in error.str()) and self._failure is None:
+        if is_login_error(error) and self._failure is None:
             self._failure = error
+            self.report(error)
 
     def check(self, settings: Settings) -> None:
         """Raise TocsinError if an authentication or TLS failure has occurred."""
@@ -107,8 +102,12 @@ def configuration_error(error: KafkaException) -> TocsinError:
 def unreachable_error(settings: Settings, error: KafkaException) -> TocsinError:
     """Return the error for brokers that do not respond."""
     servers, detail = settings.kafka.bootstrap_servers, error.args[0].str()
+    if clause := login_clause(settings):
+        return BrokersUnreachable(f"Kafka does not answer at {servers} ({detail}){clause}")
     if _listens(servers):
         protocol = settings.kafka.client.get("security.protocol", "plaintext")
+        if uses_oidc(settings.kafka.client):  # librdkafka is silent for 50 s while it retries a status such as 429
+            detail += "; the provider of OAuth tokens may also be slow, or limit their rate"
         return BrokersUnreachable(
             f"Kafka does not answer at {servers} ({detail}), although the port accepts connections; check that it is a "
             f"healthy broker that uses {protocol}, or set security.protocol in kafka.client"

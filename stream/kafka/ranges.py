@@ -71,9 +71,12 @@ class PartitionReader:
         self._configuration = configuration
         self._consumer = self._open_consumer()
 
-    def replace_consumer_if(self, condition: Callable[[Consumer], bool]) -> None:
+    def replace_consumer_if(
+        self, condition: Callable[[Consumer], bool], credentials: Callable[[], clients.Configuration] = dict
+    ) -> None:
         """Continue after the last records with a new consumer if the condition holds for the present one."""
         if condition(self._consumer):
+            self._configuration = self._configuration | credentials()
             with (
                 deferring_signals(),  # the wait for a token would discard a handler's exception
                 suppress(KafkaException),  # an outage can include the provider of tokens; the caller asks again

@@ -11,9 +11,11 @@ import pkgutil
 import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
+
+from confluent_kafka import KafkaError
 
 from tocsin.schemas.errors import TocsinError, first_line
 
@@ -23,6 +25,12 @@ ARGUMENT: Final = "sasl.oauthbearer.config"
 
 LATEST_EXPIRY: Final = 1e11
 """The year 5138 in seconds, and 1973 in milliseconds."""
+
+REUSED_SHARE: Final = 0.75
+"""The part of its lifetime for which a token is reused. librdkafka asks for the next one after 0.8."""
+
+WAIT_SECONDS: Final = 5.0
+"""How long a client waits for the token that another is fetching. A collection in that thread can be waiting for it."""
 
 callback_threads: set[int] = set()
 """The ids of librdkafka's threads that have asked for a token; see `tocsin.stream.kafka.finalization`."""
@@ -37,14 +45,29 @@ class Token(NamedTuple):
     extensions: Mapping[str, str] = {}
 
 
+_tokens: dict[tuple[str, str], tuple[Token, float]] = {}
+"""This process's tokens and the times at which a refresh is due, by the function's name and argument."""
+
+_fetching = threading.Lock()
+
+
+def forget_token(name: str, argument: str) -> None:
+    """Let the next client call the function again."""
+    _tokens.pop((name, argument), None)
+
+
 @dataclass(frozen=True)
 class TokenCallback:
-    """Calls the function ``module:function`` and validates its result. It can be pickled for the workers."""
+    """Calls the function ``module:function`` and validates its result. It can be pickled for the workers.
+
+    ``report`` gets a failure, because librdkafka drops its message.
+    """
 
     name: str
+    report: Callable[[KafkaError], None] | None = None
 
     def __call__(self, argument: str | None) -> Token:
-        """Return a new token.
+        """Return the token that this process has, or a new one if a refresh is due.
 
         Raises
         ------
@@ -53,6 +76,25 @@ class TokenCallback:
         """
         if sys._getframe().f_back is None:  # no Python code is the caller
             callback_threads.add(threading.get_ident())
+        is_locked = _fetching.acquire(timeout=WAIT_SECONDS)
+        try:
+            return self._get(argument or "")
+        except TocsinError as error:
+            if self.report is not None:
+                self.report(KafkaError(KafkaError._AUTHENTICATION, str(error)))
+            raise
+        finally:
+            if is_locked:
+                _fetching.release()
+
+    def _get(self, argument: str) -> Token:
+        token, refresh_at = _tokens.get((self.name, argument), (None, 0.0))
+        if token is None or time.time() >= refresh_at:
+            token, now = self._fetch(argument), time.time()
+            _tokens[self.name, argument] = token, now + REUSED_SHARE * (token.expiry - now)
+        return token
+
+    def _fetch(self, argument: str) -> Token:
         try:
             function = pkgutil.resolve_name(self.name)
         except Exception as error:  # importing runs the user's code
@@ -61,7 +103,7 @@ class TokenCallback:
                 f"on PYTHONPATH"
             ) from error
         try:
-            result = function(argument or "")
+            result = function(argument)
         except Exception as error:
             raise self._error(f"raised {type(error).__name__}: {first_line(error)}") from error
         return self._validate(result)

@@ -11,7 +11,7 @@ import os
 import socket
 import time
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path
 from typing import Literal
 
@@ -26,6 +26,9 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.membership import Membership
 
 Role = Literal["active", "standby"]
+
+GroupReaders = Callable[[str], Consumer]
+"""Returns a consumer of a group, which its caller keeps and closes."""
 
 REPORT_SECONDS = 5.0
 """An unchanged report is repeated at this interval, because a commit is lost while the group rebalances."""
@@ -95,7 +98,9 @@ class InstanceReport(Membership):
         self._committed, self._committed_at = report, time.monotonic()
 
 
-def list_instances(settings: Settings, ends: clients.BrokerMetadata) -> list[Instance]:
+def list_instances(
+    settings: Settings, ends: clients.BrokerMetadata, kept: GroupReaders | None = None
+) -> list[Instance]:
     """Return the instances whose sessions have not expired, the active one first.
 
     Raises
@@ -103,7 +108,7 @@ def list_instances(settings: Settings, ends: clients.BrokerMetadata) -> list[Ins
     TocsinError
         The brokers do not respond, or deny access.
     """
-    found = (Instance(one.host, one.pid, one.role, one.ready, one.lag) for one in _read_reports(settings, ends))
+    found = (Instance(one.host, one.pid, one.role, one.ready, one.lag) for one in _read_reports(settings, ends, kept))
     return sorted(found, key=lambda instance: (instance.role, instance.host, instance.pid))
 
 
@@ -112,7 +117,7 @@ def list_stalled_batches(settings: Settings, ends: clients.BrokerMetadata) -> li
     return [report.stalled for report in _read_reports(settings, ends) if report.stalled is not None]
 
 
-def _read_reports(settings: Settings, ends: clients.BrokerMetadata) -> list[_Report]:
+def _read_reports(settings: Settings, ends: clients.BrokerMetadata, kept: GroupReaders | None = None) -> list[_Report]:
     prefix, topic = instance_prefix_of(settings), settings.topics.subscriptions
 
     def list_groups(admin: AdminClient) -> list[str]:
@@ -122,12 +127,12 @@ def _read_reports(settings: Settings, ends: clients.BrokerMetadata) -> list[_Rep
 
     groups = ends.ask(list_groups, prefix)
     end = ends.of(topic) if groups else {}
-    return list(filter(None, (_read_report(settings, group, end) for group in groups)))
+    return list(filter(None, (_read_report(settings, group, end, kept) for group in groups)))
 
 
-def _read_report(settings: Settings, group: str, end: Offsets) -> _Report | None:
+def _read_report(settings: Settings, group: str, end: Offsets, kept: GroupReaders | None) -> _Report | None:
     topic = settings.topics.subscriptions
-    with closing(Consumer(clients.group_reader(settings, group))) as consumer:
+    with nullcontext(kept(group)) if kept else closing(Consumer(clients.group_reader(settings, group))) as consumer:
 
         def read() -> tuple[str, Offsets]:
             return clients.committed_metadata(consumer, topic), clients.committed_offsets(consumer, topic, end)

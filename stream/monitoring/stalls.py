@@ -41,10 +41,11 @@ class StallDetector:
         self._instruments = instruments
         self._running: dict[str, _Running] = {}
 
-    def observe(self, query: str, batch: int | None, committed: Offsets, steps: int = 0) -> str | None:
+    def observe(self, query: str, batch: int | None, committed: Offsets, steps: int = 0, cause: str = "") -> str | None:
         """Record a query's running micro-batch, if any. Return a warning once per stall.
 
         A change of its ``committed`` offsets, or of the ``steps`` of the work that it depends on, is progress.
+        A known ``cause`` replaces the warning's advice on costly subscriptions.
         """
         if batch is None:
             self._running.pop(query, None)
@@ -55,7 +56,8 @@ class StallDetector:
         if running.is_logged or now - running.since < self._limit:
             return None
         self._running[query] = running._replace(is_logged=True)
-        return _describe(query, running) + (f"; {_REMEDY}" if query == EVENTS else "")
+        advice = cause or (_REMEDY if query == EVENTS else "")
+        return _describe(query, running) + (advice and f"; {advice}")
 
     def clear(self) -> None:
         """Forget the running micro-batches, because their queries have stopped."""

@@ -9,11 +9,11 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterable
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 
 import msgspec
-from confluent_kafka import Consumer
 
 from tocsin.index.segments.manifest import Manifest, latest
 from tocsin.index.updates.rebuilds.merge_policy import LEVEL_ZERO
@@ -27,12 +27,12 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.errors import BrokersUnreachable
-from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
 from tocsin.stream.monitoring.endpoint import Health
 from tocsin.stream.monitoring.instances import Instance, list_instances
+from tocsin.stream.monitoring.status_clients import CONNECT_SECONDS as CONNECT_SECONDS  # a name of earlier releases
+from tocsin.stream.monitoring.status_clients import OpenClients, StatusClients
 
 ANSWER_SECONDS: Final = 3.0
-CONNECT_SECONDS: Final = 5.0
 KAFKA_SECONDS: Final = 8.0
 """The time for all requests to the brokers, including the first connection."""
 
@@ -125,7 +125,9 @@ class Status(_KeywordFields):
     stalled_seconds: float | None = None
 
 
-def status_of(settings: Settings, endpoint: str | None = None, health: Health | None = None) -> Status:
+def status_of(
+    settings: Settings, endpoint: str | None = None, health: Health | None = None, kept: StatusClients | None = None
+) -> Status:
     """Collect the status of the job with these settings.
 
     Parameters
@@ -136,6 +138,8 @@ def status_of(settings: Settings, endpoint: str | None = None, health: Health | 
         The job's base URL. None uses the one recorded in its lock file.
     health
         The report of a job in this process, which needs no endpoint.
+    kept
+        Clients to use instead of new ones.
     """
     place = IndexLocation.of(settings.job.index_dir, Path(settings.job.checkpoint_dir).absolute())
     found = read_holder(place.folder)
@@ -157,15 +161,8 @@ def status_of(settings: Settings, endpoint: str | None = None, health: Health | 
     elif found is not None:
         status.state = f"not running; {found} holds the index"
     try:
-        with deadline.within(KAFKA_SECONDS):
-            status.groups = _groups(settings)
-            if settings.job.standby or status.role:
-                with clients.BrokerMetadata(settings) as ends:
-                    status.instances = list_instances(settings, ends)
-            if health is None:  # otherwise the job has told
-                status.output_delays = explain_blockage(settings)
-            if health is None or health.role == "standby":
-                status.output_warnings = SpareReplicaCheck(settings, lambda _: None).poll()
+        with deadline.within(KAFKA_SECONDS), closing(StatusClients(settings)) as own:
+            _ask_brokers(settings, kept or own, status, health)
     except TocsinError as error:
         status.kafka = str(error)
         if status.alive and isinstance(error, BrokersUnreachable):
@@ -182,6 +179,17 @@ def status_of(settings: Settings, endpoint: str | None = None, health: Health | 
         reached = group if indexed is None else msgspec.structs.replace(group, committed=indexed)
         status.subscription_lag = sum(reached.behind().values())
     return status
+
+
+def _ask_brokers(settings: Settings, source: StatusClients, status: Status, health: Health | None) -> None:
+    with source.connected() as kafka:
+        status.groups = _groups(settings, kafka)
+        if settings.job.standby or status.role:
+            status.instances = list_instances(settings, kafka.ends, kafka.group_reader)
+        if health is None:  # otherwise the job has told
+            status.output_delays = explain_blockage(settings, lambda: kafka.descriptions)
+        if health is None or health.role == "standby":
+            status.output_warnings = kafka.spares.poll()
 
 
 def locate_endpoint(holder: LockHolder) -> str | None:
@@ -288,43 +296,26 @@ def quantile(buckets: Iterable[tuple[float, float]], share: float) -> float | No
     return lower
 
 
-def _groups(settings: Settings) -> list[GroupStatus]:
-    clients.connect(settings, CONNECT_SECONDS)
+def _groups(settings: Settings, kafka: OpenClients) -> list[GroupStatus]:
     topics = settings.topics
     groups = {
         group_of(settings, EVENTS): topics.event_topics,
         group_of(settings, SUBSCRIPTIONS): [topics.subscriptions],
     }
-    with clients.BrokerMetadata(settings) as ends:
-        return [
-            _group(ends, group, topic, committed)
-            for group, names in groups.items()
-            for topic, committed in _committed(settings, ends, group, names).items()
-        ]
+    return [
+        _group(kafka.ends, group, topic, _committed(settings, kafka, group, topic))
+        for group, names in groups.items()
+        for topic in names
+    ]
 
 
-def _committed(
-    settings: Settings, ends: clients.BrokerMetadata, group: str, topics: Iterable[str]
-) -> dict[str, Offsets]:
-    """Return a group's committed offsets by topic. A connection for each topic could exceed `KAFKA_SECONDS`.
-
-    This uses a consumer, because an admin request can crash the process; see `tocsin.stream.kafka.groups`.
-    """
-    # Otherwise the open transaction of a killed job would hold the answer back, as if the brokers were down.
-    consumer = Consumer(clients.group_reader(settings, group) | {"isolation.level": "read_uncommitted"})
-
-    def fetch(topic: str) -> Offsets:
-        partitions = range(ends.partitions(topic))
-        if not partitions:
-            return {}
-        return clients.request_or_raise(
-            settings, lambda: clients.committed_offsets(consumer, topic, partitions), "Describe", group
-        )
-
-    try:
-        return {topic: fetch(topic) for topic in topics}
-    finally:
-        consumer.close()
+def _committed(settings: Settings, kafka: OpenClients, group: str, topic: str) -> Offsets:
+    if not (partitions := range(kafka.ends.partitions(topic))):
+        return {}
+    reader = kafka.group_reader(group)
+    return clients.request_or_raise(
+        settings, lambda: clients.committed_offsets(reader, topic, partitions), "Describe", group
+    )
 
 
 def _group(ends: clients.BrokerMetadata, group: str, topic: str, committed: Offsets) -> GroupStatus:

@@ -54,6 +54,8 @@ class IdentityProvider(ThreadingHTTPServer):
         The token endpoint, the certificate file of its CA, and the file with the public signing key.
     lifetime
         The validity of new tokens in seconds.
+    requests, refusal
+        The number of requests so far, and the status with which all are refused, if any.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -61,6 +63,8 @@ class IdentityProvider(ThreadingHTTPServer):
         self.url = f"https://{HOST}:{self.server_port}/token"
         self.authority, self.keys = folder / "provider-ca.pem", folder / "keys.json"
         self.lifetime = 3600
+        self.requests = 0
+        self.refusal: int | None = None
         authority, context = trustme.CA(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         authority.cert_pem.write_to_path(self.authority)
         authority.issue_cert(HOST).configure_cert(context)
@@ -87,8 +91,12 @@ class TokenEndpoint(BaseHTTPRequestHandler):
         form = parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode())
         known = self.headers["Authorization"] == f"Basic {b64encode(f'{CLIENT}:{SECRET}'.encode()).decode()}"
         granted = known and form == {"grant_type": ["client_credentials"], "scope": [SCOPE]}
-        body = json.dumps({"access_token": self.server.token()} if granted else {"error": "invalid_client"}).encode()
-        self.send_response(200 if granted else 401)
+        self.server.requests += 1
+        status, answer = (200, {"access_token": self.server.token()}) if granted else (401, {"error": "invalid_client"})
+        if self.server.refusal:
+            status, answer = self.server.refusal, {"error": "too_many_requests"}
+        body = json.dumps(answer).encode()
+        self.send_response(status)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()

@@ -69,6 +69,7 @@ class SecureBroker:
     key: Path
     broker: Broker
     admin: AdminClient
+    issuer: trustme.CA
 
     def add_user(self, name: str, password: str) -> None:
         credential = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
@@ -140,12 +141,12 @@ def secure_broker(folder: Path) -> Iterator[SecureBroker]:
         plain = broker.bootstrap_servers
         secure, mutual = (f"localhost:{port}" for port in ports)
         admin = AdminClient({"bootstrap.servers": plain})
-        yield SecureBroker(plain, secure, mutual, folder / "authority.pem", certificate, key, broker, admin)
+        yield SecureBroker(plain, secure, mutual, folder / "authority.pem", certificate, key, broker, admin, authority)
 
 
-def client_files(authority: trustme.CA, folder: Path) -> tuple[Path, Path]:
+def client_files(authority: trustme.CA, folder: Path, **validity) -> tuple[Path, Path]:
     """Write a client certificate signed by the CA, and its key; return both paths."""
-    client = authority.issue_cert("client@localhost", key_type=trustme.KeyType.RSA)
+    client = authority.issue_cert("client@localhost", key_type=trustme.KeyType.RSA, **validity)
     certificate, key = folder / "client.pem", folder / "client.key"
     certificate.write_bytes(b"".join(pem.bytes() for pem in client.cert_chain_pems))
     client.private_key_pem.write_to_path(key)

@@ -15,13 +15,16 @@ import pytest
 from confluent_kafka import Consumer
 
 from tests.e2e.harness import PATIENCE, JobUnderTest, Topics, set_topic_config, started
-from tests.e2e.identity_provider import CLIENT
+from tests.e2e.identity_provider import CLIENT, SECRET
 from tests.support.stream.brokers import Broker
+from tests.support.stream.committing_tasks import Job
 from tests.support.stream.console import TOCSIN
 from tests.support.stream.oauth_fixtures import callback as callback  # a fixture
 from tests.support.stream.oauth_fixtures import kafka as kafka  # a fixture
 from tests.support.stream.oauth_fixtures import oidc as oidc  # a fixture
 from tests.support.stream.oauth_fixtures import provider as provider  # a fixture
+from tests.support.stream.served import served
+from tests.support.stream.shard_workload import index_of
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.kafka import Sender
@@ -29,9 +32,13 @@ from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.group_reader import GroupReader
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.apps.client.reading.topic_watch import TopicWatch
+from tocsin.stream.apps.server import backend
 from tocsin.stream.base.config.settings import Settings, load_settings
+from tocsin.stream.commit import task_output
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.token_callback import forget_token
 from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.queries import task_commits, worker_pass
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -124,6 +131,7 @@ def test_a_reader_keeps_its_consumer_if_a_new_one_gets_no_token(kafka, callback,
         with reader:
             send_and_read(b"before")
             (tmp_path / "token").unlink()
+            forget_token("my_tokens:from_file", str(tmp_path / "token"))
             with monkeypatch.context() as patch:
                 patch.setattr(TopicWatch, "is_stranded", lambda *_: True)
                 assert reader.read(0.1) == []
@@ -150,3 +158,77 @@ def test_a_group_reads_on_after_ctrl_c_during_a_successful_replacement(kafka, ca
                 with pytest.raises(KeyboardInterrupt):
                     reader.read(0.1)
             wait_for(lambda: reader.read(0.1), PATIENCE)
+
+
+def test_the_server_keeps_the_clients_of_its_status(kafka, oidc, provider, tmp_path, monkeypatch):
+    monkeypatch.setattr(backend, "STATUS_SECONDS", 0.0)
+    folders = {"job.index_dir": str(tmp_path / "index"), "job.checkpoint_dir": str(tmp_path / "state")}
+    settings = _settings(kafka[1], oidc | folders | {"job.emit": "forward", "job.standby": "true"})
+    ensure_topics(settings)
+    with served(settings) as api:
+        assert api("GET", "/api/status").body["kafka"] is None
+        before = provider.requests
+        assert [len(api("GET", "/api/status").body["groups"]) for _ in range(5)] == [2] * 5
+        assert provider.requests == before
+
+
+def test_a_rejected_token_is_dropped_and_a_good_one_is_kept(kafka, callback, provider, tmp_path):
+    settings = _settings(kafka[1], callback)
+    (tmp_path / "token").write_text("not.a.token")
+    with pytest.raises(TocsinError, match="rejected the token"):
+        clients.connect(settings)
+    (tmp_path / "token").write_text(provider.token())
+    clients.connect(settings)
+    (tmp_path / "token").unlink()
+    clients.connect(settings)
+
+
+@pytest.fixture
+def committing(kafka, tmp_path, monkeypatch):
+    """Return a function that starts a run, whose tasks commit with the given login."""
+    monkeypatch.setattr(worker_pass, "FIRST_PAUSE_SECONDS", 0.001)
+    job = Job(kafka[0].bootstrap_servers, tmp_path, {1: index_of(tmp_path / "index", 1)})
+    yield lambda login: job.start("tasks", f"kafka.bootstrap_servers={kafka[1]}", *map("=".join, login.items()))
+    for run in job.runs:
+        for part in (run.output, run.prepared.subscriptions_output, run.prepared.state):
+            part.close()
+    task_output._groups.clear()
+
+
+def test_tasks_reuse_the_token_of_their_process(committing, callback, tmp_path):
+    run = committing(callback)
+    (tmp_path / "token").unlink()
+    run.batch()
+    run.job.assert_delivered_once()
+    assert run.log == []
+
+
+@pytest.mark.parametrize("status", [403, pytest.param(429, marks=pytest.mark.exhaustive)])
+def test_a_provider_that_refuses_the_tasks_is_named(committing, oidc, provider, monkeypatch, status):
+    run = committing(oidc)
+    if status != 429:  # librdkafka retries that one for 50 s before it reports it
+        monkeypatch.setattr(task_output, "REQUEST_SECONDS", 5.0)
+    monkeypatch.setattr(task_commits, "ATTEMPTS", 2)
+    monkeypatch.setattr(provider, "refusal", status)
+    with pytest.raises(TocsinError, match=r"a login to Kafka has failed.*too_many_requests") as caught:
+        run.batch([0])
+    assert "a login to Kafka has failed" in run.log[0]
+    assert SECRET not in f"{caught.value} {run.log}"
+    assert str(caught.value).count("a login") == 1
+
+
+@pytest.mark.exhaustive  # a failed login takes 10 s
+def test_a_callback_that_fails_in_a_task_is_named_and_retried(committing, callback, provider, tmp_path):
+    run, token = committing(callback), tmp_path / "token"
+
+    def attempt_and_repair(task):
+        rows = task()
+        token.write_text(provider.token())
+        return rows
+
+    token.unlink()
+    forget_token("my_tokens:from_file", str(token))
+    run.attempt = attempt_and_repair
+    run.batch()
+    run.job.assert_delivered_once()
+    assert "my_tokens:from_file (kafka.client.oauth_cb) raised FileNotFoundError" in run.log[0]

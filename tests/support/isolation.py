@@ -16,12 +16,20 @@ from pathlib import Path
 import pytest
 
 from tocsin.stream.base.config import job_log, secrets
+from tocsin.stream.kafka import logins, token_callback
 
 
 @pytest.fixture(autouse=True, scope="module")
 def earlier_secrets_forgotten():
     """Keep the password of an earlier file, which may be an ordinary word, from being redacted in this one."""
     secrets._seen.clear()
+
+
+@pytest.fixture(autouse=True)
+def earlier_logins_forgotten():
+    """A process keeps its tokens and its failed logins."""
+    token_callback._tokens.clear()
+    logins._logins.clear()
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -19,6 +19,7 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.errors import AUTHORIZATION_ERRORS
 from tocsin.stream.kafka.producer import Producer
+from tocsin.stream.kafka.renewal import CredentialWatch
 from tocsin.stream.kafka.topics import ensure_topics
 
 __all__ = ["ACKNOWLEDGE_SECONDS", "Connection", "Lazy", "Resource"]
@@ -27,7 +28,7 @@ ACKNOWLEDGE_SECONDS = 30.0
 
 
 class Connection:
-    """Connects on first use. Thread-safe.
+    """Connects on first use, and again when the credentials have changed. Thread-safe.
 
     Parameters
     ----------
@@ -39,9 +40,10 @@ class Connection:
 
     def __init__(self, settings: Settings, log: LogFunction = clients.LOG.info) -> None:
         self.settings = settings
-        self.metadata = Lazy(self._connect)
-        self.producer = Lazy(self._create_producer)
-        self._group = Lazy(lambda: Consumer(clients.group_reader(settings, group_of(settings, SUBSCRIPTIONS))))
+        generation = CredentialWatch(settings).generation
+        self.metadata = Lazy(self._connect, generation=generation)
+        self.producer = Lazy(self._create_producer, generation=generation, retire=_drain)
+        self._group = Lazy(self._create_group_reader, generation=generation, retire=lambda group: group.close())
         self._indexed = SharedCall(self._fetch_indexed)
         self._creating = threading.Lock()
         self.log = log
@@ -58,6 +60,9 @@ class Connection:
         with suppress(KafkaException):  # without a connection, the first record would wait a second for its metadata
             producer.list_topics(timeout=clients.request_seconds())
         return producer
+
+    def _create_group_reader(self) -> Consumer:
+        return Consumer(clients.group_reader(self.settings, group_of(self.settings, SUBSCRIPTIONS)))
 
     @property
     def known_topics(self) -> frozenset[str]:
@@ -150,3 +155,11 @@ class Connection:
                 group.close()
         self.producer.discard()
         self.metadata.discard()
+
+
+def _drain(producer: Producer) -> None:
+    """Wait until each queued record is acknowledged or has failed, so that none follows those of a new producer."""
+    with suppress(KafkaException):  # a fatal error fails them all
+        while producer.flush(0.05):
+            if deadline.has_passed():
+                raise RetriableError("records with the previous credentials still await the brokers; try again")

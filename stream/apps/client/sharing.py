@@ -18,16 +18,28 @@ Result = TypeVar("Result")
 
 
 class Lazy(Generic[Resource]):
-    """A resource that is created on first use. Thread-safe. ``awaited`` names it in the error for a timeout."""
+    """A resource that is created on first use. Thread-safe. ``awaited`` names it in the error for a timeout.
 
-    def __init__(self, create: Callable[[], Resource], awaited: str = BROKERS) -> None:
+    When ``generation`` changes, the resource is replaced. No thread gets the new one before ``retire`` has ended.
+    """
+
+    def __init__(
+        self,
+        create: Callable[[], Resource],
+        awaited: str = BROKERS,
+        generation: Callable[[], int] = lambda: 0,
+        retire: Callable[[Resource], None] = lambda _: None,
+    ) -> None:
         self._create = create
+        self._generation = generation
+        self._retire = retire
+        self._created_in = 0
         self._resource: Resource | None = None
         self._creation = SharedCall(self._get_or_create, awaited)
 
     def __call__(self) -> Resource:
         """Return the resource."""
-        while (resource := self._resource) is None:
+        while self._created_in != self._generation() or (resource := self._resource) is None:
             self._creation()
         return resource
 
@@ -38,8 +50,13 @@ class Lazy(Generic[Resource]):
         return resource
 
     def _get_or_create(self) -> None:
+        generation = self._generation()
+        if self._resource is not None and generation != self._created_in:
+            self._retire(self._resource)
+            self._resource = None
         if self._resource is None:
             self._resource = self._create()
+            self._created_in = generation
 
 
 class SharedCall(Generic[Result]):

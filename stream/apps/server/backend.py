@@ -25,6 +25,7 @@ from tocsin.stream.apps.server.notification_stream import Feed
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.monitoring.status import status_of
+from tocsin.stream.monitoring.status_clients import StatusClients
 
 SAMPLE_SIZE = 1000
 SAMPLE_SECONDS = 10.0
@@ -67,7 +68,7 @@ class Cached(Generic[Result]):
 
     def __call__(self) -> Result:
         """Return the result."""
-        with deadline.holding(self._lock, "the brokers or the job"):
+        with self.pausing():
             if (began := time.monotonic()) >= self._expiry:
                 try:
                     self._outcome, seconds = Context().run(self._compute), self._seconds
@@ -79,6 +80,10 @@ class Cached(Generic[Result]):
                 raise self._outcome
             return self._outcome
 
+    def pausing(self) -> AbstractContextManager[None]:
+        """Wait for a running call, and start none during the block."""
+        return deadline.holding(self._lock, "the brokers or the job")
+
 
 class Backend:
     """A job as the server sees it. Nothing connects before its first use, so the server can start before the job."""
@@ -88,7 +93,8 @@ class Backend:
         self.lifetime = deadline.Deadline()  # expires when the server stops
         self.client = Client(settings=settings)
         self.feed = Feed(self.client)
-        self.status = Cached(partial(status_of, settings), STATUS_SECONDS)
+        self.status_clients = StatusClients(settings)
+        self.status = Cached(partial(status_of, settings, kept=self.status_clients), STATUS_SECONDS)
         self.sample = Cached(self._take_sample, SAMPLE_SECONDS)
         self.firing = Cached(self._list_firing, FIRING_SECONDS, FIRING_PAUSE_PER_WORK)
         self._matcher = Lazy(partial(Matcher.open, settings.job.index_dir, limits=settings.limits), "the index")

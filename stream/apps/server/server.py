@@ -147,3 +147,5 @@ class Server:
         self._thread.join(STOP_SECONDS + 1)
         with suppress(TocsinError), deadline.within(1):  # an abandoned request may still be using the client
             self._backend.client.close()
+            with self._backend.status.pausing():
+                self._backend.status_clients.close()

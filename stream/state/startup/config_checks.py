@@ -18,6 +18,7 @@ from tocsin.stream.kafka.clients import connect, spark_options
 from tocsin.stream.kafka.formats.decoding import Decoding, Format, event_decoder, read_schema, subscription_decoder
 from tocsin.stream.kafka.formats.encoding import MAX_RECORD_BYTES, Encoding
 from tocsin.stream.kafka.formats.registry import RegistryClient
+from tocsin.stream.kafka.java_oauth import uses_oidc
 from tocsin.stream.spark.connector import has_jvm, missing_jars
 from tocsin.stream.spark.environment import PYTHON_SETTING, check_pyspark, check_worker_python, is_local
 
@@ -67,12 +68,18 @@ def check_settings(settings: Settings) -> None:
 
 def find_setting_warnings(settings: Settings) -> list[str]:
     """Return a warning for each valid setting that probably does not do what its user expects."""
+    warnings = []
     if settings.job.include_event is True and settings.events.format != "json":
-        return [
+        warnings.append(
             f"job.include_event = true writes the attributes of {settings.events.format} events, without their "
             'nesting, order, repeats, nulls and exact decimals; set it to "record" to write the whole record'
-        ]
-    return []
+        )
+    if settings.job.commit == "tasks" and uses_oidc(settings.kafka.client):
+        warnings.append(
+            'with job.commit = "tasks", every task fetches its own OAuth token, and the provider may refuse so many; '
+            'set it to "auto", or name a function in kafka.client.oauth_cb, whose tokens are reused'
+        )
+    return warnings
 
 
 def check_host(settings: Settings) -> None:

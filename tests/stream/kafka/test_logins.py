@@ -1,20 +1,28 @@
-"""Mistakes in the settings for Kerberos and for a token callback are reported before any connection is made."""
+"""Logins without a broker: mistakes in the settings for Kerberos and for tokens, and the reuse of tokens."""
 
 from __future__ import annotations
 
 import time
+from concurrent.futures import ThreadPoolExecutor
+from itertools import count
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings, load_settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import clients, token_callback
 from tocsin.stream.kafka.java_properties import java_properties
+from tocsin.stream.kafka.token_callback import TokenCallback
+from tocsin.stream.monitoring.instruments import Instruments
+from tocsin.stream.monitoring.stalls import StallDetector
+from tocsin.stream.state.startup.config_checks import find_setting_warnings
 
 SASL = "security.protocol=SASL_SSL"
 OAUTH = (SASL, "sasl.mechanism=OAUTHBEARER")
 LATER = time.time() + 86_400
+NUMBERS = count()
 
 RESULTS: dict[str, Any] = {
     "text": "hidden",
@@ -103,3 +111,34 @@ def test_an_oidc_grant_without_a_translation_is_rejected() -> None:
     }
     with pytest.raises(TocsinError, match=r"sasl\.oauthbearer\.assertion\.file .*has no translation"):
         java_properties(client, {})
+
+
+def numbered(argument: str) -> tuple[str, float]:
+    return f"{argument}-{next(NUMBERS)}", token_callback.time.time() + 1000
+
+
+def test_a_token_is_kept_by_callback_and_argument_until_a_refresh_is_due(monkeypatch) -> None:
+    clock = SimpleNamespace(now=1000.0, time=lambda: clock.now)
+    monkeypatch.setattr(token_callback, "time", clock)
+    first, second = (TokenCallback(f"{__name__}:numbered") for _ in range(2))
+    with ThreadPoolExecutor(8) as pool:
+        [token] = {found.value for found in pool.map(first, ["a"] * 8)}
+    assert second("b").value != token
+    clock.now += 700
+    assert second("a").value == token
+    clock.now += 99  # librdkafka asks after 800
+    assert second("a").value != token
+
+
+@pytest.mark.parametrize(("commit", "warnings"), [("tasks", 1), ("auto", 0), ("driver", 0)])
+def test_oidc_with_tasks_gets_a_warning(commit: str, warnings: int) -> None:
+    settings = load_settings(None, [f"job.commit={commit}", "kafka.client.sasl.oauthbearer.method=oidc"], {})
+    assert ['set it to "auto"' in warning for warning in find_setting_warnings(settings)] == [True] * warnings
+
+
+def test_a_stall_with_a_known_cause_blames_no_subscription() -> None:
+    def warning(cause: str) -> str:
+        return StallDetector(0, Instruments("test")).observe("events", 1, {}, 0, cause)
+
+    assert warning("a login has failed").endswith(" s; a login has failed")
+    assert "costly subscription" in warning("")

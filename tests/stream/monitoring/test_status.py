@@ -15,7 +15,7 @@ from tests.support.stream.mock_cluster import mock_cluster
 from tocsin.stream.apps.cli.status import _group as format_group
 from tocsin.stream.base.common.lock import FolderLock
 from tocsin.stream.base.config.settings import Settings, load_settings
-from tocsin.stream.monitoring import status
+from tocsin.stream.monitoring import status, status_clients
 
 pytestmark = pytest.mark.core
 
@@ -78,19 +78,19 @@ def http(status: str, content: bytes) -> bytes:
 def test_other_server_is_not_mistaken_for_a_job(
     answer: bytes, serve: Serve, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(status, "_groups", lambda _: [])
+    monkeypatch.setattr(status, "_ask_brokers", lambda *_: None)
     url = serve(answer)
     found = status.status_of(settings_in(tmp_path), url)
     assert (found.alive, found.ready, found.state) == (False, False, f"no job answers at {url}")
 
 
 def test_malformed_address_reports_no_job(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(status, "_groups", lambda _: [])
+    monkeypatch.setattr(status, "_ask_brokers", lambda *_: None)
     assert status.status_of(settings_in(tmp_path), "localhost").state == "no job answers at localhost"
 
 
 def test_maintenance_command_holding_the_lock_is_not_a_job(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(status, "_groups", lambda _: [])
+    monkeypatch.setattr(status, "_ask_brokers", lambda *_: None)
     with FolderLock(tmp_path / "index", "job.index_dir", "", "tocsin index gc --now"):
         found = status.status_of(settings_in(tmp_path))
     assert (found.alive, found.holder) == (False, None)
@@ -120,11 +120,14 @@ def test_lag_counts_from_the_earliest_retained_offset() -> None:
 
 
 def test_the_topics_of_a_group_share_one_consumer(monkeypatch):
-    created, consumer = [], status.Consumer
-    monkeypatch.setattr(status, "Consumer", lambda configuration: created.append(None) or consumer(configuration))
+    created, consumer = [], status_clients.Consumer
+    monkeypatch.setattr(
+        status_clients, "Consumer", lambda configuration: created.append(None) or consumer(configuration)
+    )
     with mock_cluster() as cluster:
         for topic in ("a", "b", "c", "s"):
             cluster.create_topic(topic)
         servers = f"kafka.bootstrap_servers={cluster.bootstrap_servers}"
-        groups = status._groups(load_settings(None, [servers, "topics.events=a,b,c", "topics.subscriptions=s"], {}))
+        settings = load_settings(None, [servers, "topics.events=a,b,c", "topics.subscriptions=s"], {})
+        groups = status.status_of(settings).groups
     assert ([group.topic for group in groups], len(created)) == (["a", "b", "c", "s"], 2)

@@ -18,6 +18,7 @@ from tocsin.stream.apps.client.reading.reader import explained_errors, warn_of_d
 from tocsin.stream.apps.client.reading.topic_watch import TopicWatch
 from tocsin.stream.base.common.deferred_signals import deferring_signals
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.client_config import credentials
 from tocsin.stream.kafka.clients import error_type
 from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
 from tocsin.stream.kafka.ranges import RECOVERABLE_ERRORS
@@ -130,7 +131,7 @@ class GroupReader(Closeable):
     def _replace_consumer(self) -> None:
         """Join as a new member, which resumes at the committed offsets."""
         try:
-            old, self._consumer = self._consumer, Consumer(self._configuration)
+            old, self._consumer = self._consumer, Consumer(self._configuration | credentials(self._settings))
         except KafkaException:  # an outage can include the provider of tokens; the watch asks again
             return
         topics, self._subscribed = self._subscribed, set()

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from tocsin.index.api.results import Incident
 from tocsin.stream.apps.client.closeable import Closeable
 from tocsin.stream.base.config.settings import Settings
+from tocsin.stream.kafka.renewal import CredentialWatch
 
 if TYPE_CHECKING:
     from tocsin.stream.alerts.stored_state import StoredState
@@ -21,6 +22,8 @@ class Incidents(Closeable):
         self._settings = settings
         self._lock = threading.Lock()
         self._stored: StoredState | None = None
+        self._credentials = CredentialWatch(settings)
+        self._generation = 0
 
     def find(self, id_: str | None, labels: Mapping[str, str] | None) -> list[Incident]:
         """Return the incidents of the subscriptions with this id and these labels."""
@@ -29,6 +32,9 @@ class Incidents(Closeable):
 
         with self._lock:
             self._stored = self._stored or StoredState(self._settings)
+            if (generation := self._credentials.generation()) != self._generation:
+                self._generation = generation
+                self._stored.close()  # the copy has a consumer
             return find_incidents(self._stored.read(), id_, labels)
 
     def close(self) -> None:

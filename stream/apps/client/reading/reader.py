@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 
 from confluent_kafka import OFFSET_BEGINNING, KafkaException, Message
 
@@ -15,6 +16,7 @@ from tocsin.stream.apps.client.reading.topic_watch import TopicWatch
 from tocsin.stream.base.common.offsets import Offsets, covers
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
+from tocsin.stream.kafka.client_config import credentials
 from tocsin.stream.kafka.clients import error_type
 from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
 from tocsin.stream.kafka.formats.entries import Entry, write_entry
@@ -97,7 +99,7 @@ class TopicReader(Closeable):
         while self._reader.denied:
             warn_of_denied_topic(self._settings, self._reader.denied.pop())
         with explained_errors(self._settings, self._topics):
-            self._reader.replace_consumer_if(self._watch.is_stranded)
+            self._reader.replace_consumer_if(self._watch.is_stranded, partial(credentials, self._settings))
             return self._reader.poll(seconds, MAX_POLL_RECORDS)
 
     def read_to(self, end: Offsets | None = None) -> Iterator[list[Message]]:

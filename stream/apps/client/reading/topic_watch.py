@@ -16,6 +16,8 @@ from tocsin.stream.kafka.clients import PartitionKey
 from tocsin.stream.kafka.consumer_probe import ConsumerProbe
 from tocsin.stream.kafka.errors import unreachable_error
 from tocsin.stream.kafka.finalization import AdminClient
+from tocsin.stream.kafka.logins import login_of
+from tocsin.stream.kafka.renewal import CredentialWatch
 
 INTERVAL_SECONDS = 1.0
 
@@ -46,6 +48,8 @@ class TopicWatch:
         self._asked_at = time.monotonic()
         self._failing_since: dict[bool, float] = {}  # by whether the failure is a missing topic
         self._probe = ConsumerProbe(topics[0])
+        self._credentials = CredentialWatch(settings)
+        self._generation = self._consumer_generation = login_of(settings).generation
 
     def poll(self) -> list[PartitionKey]:
         """Return all partitions if a new answer has arrived, and otherwise none.
@@ -73,7 +77,10 @@ class TopicWatch:
         return self.outage is None and not self._probe.failures
 
     def is_stranded(self, consumer: Consumer) -> bool:
-        """Return whether the consumer must be replaced, because it does not reconnect to brokers that answer."""
+        """Return whether the consumer must be replaced, because it has old credentials or does not reconnect."""
+        if self._consumer_generation != self._generation:
+            self._consumer_generation = self._generation
+            return True
         if self._failing_since:
             self._probe.failures = 0
             return False
@@ -85,6 +92,8 @@ class TopicWatch:
 
     def _ask(self) -> None:
         """Run on a thread. ``describe_topics`` would need none, but it spins while the brokers are down."""
+        if (generation := self._credentials.generation()) != self._generation:
+            self._admin, self._generation = None, generation
         try:
             if (admin := self._admin) is None:
                 admin = self._admin = AdminClient(clients.common(self._settings))

@@ -18,6 +18,7 @@ from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.clients import error_type
 from tocsin.stream.kafka.errors import COMPRESSION_ERRORS, COMPRESSION_REMEDY, SIZE_REMEDY, as_acl_error
+from tocsin.stream.kafka.logins import login_clause
 from tocsin.stream.kafka.producer import enqueue
 
 BROKER_LIMIT = 2**20
@@ -80,6 +81,9 @@ class Sender:
 
     def _queue(self, key: bytes | None, value: bytes | None, options: dict[str, Any]) -> None:
         self.serve(0)
+        if (producer := self._connection.producer()) is not self._producer:  # the credentials have changed
+            self.flush()
+            self._producer = producer
         try:
             enqueue(self._producer, self._await_room, self.topic, value, key, on_delivery=self._delivered, **options)
         except KafkaException as error:
@@ -112,7 +116,7 @@ class Sender:
             if time.monotonic() > end or deadline.has_passed():
                 raise RetriableError(
                     f"the brokers have not acknowledged {format_count(left, 'record')}, which may still be delivered; "
-                    f"check the brokers and try again"
+                    f"check the brokers and try again{login_clause(self._connection.settings)}"
                 )
             self._serve_with(self._producer.flush, 0.05)
 
@@ -157,5 +161,7 @@ class Sender:
         remedy = f"; {SIZE_REMEDY}" if error.code() == KafkaError.MSG_SIZE_TOO_LARGE else ""
         if error.code() in COMPRESSION_ERRORS:
             remedy = f"; {COMPRESSION_REMEDY}"
+        if error.code() == KafkaError._MSG_TIMED_OUT:
+            remedy = login_clause(self._connection.settings)
         kind = RetriableError if is_fatal and denied is None else error_type(error)  # the next call has a new producer
         return kind(f"cannot deliver a record to {self.topic}: {denied or error.str()}{remedy}")

@@ -1,0 +1,111 @@
+"""Tracks the failed logins of this process's Kafka clients. Their calls report those only as timeouts."""
+
+from __future__ import annotations
+
+import hashlib
+import math
+import threading
+import time
+from dataclasses import dataclass, field
+
+from confluent_kafka import KafkaError
+
+from tocsin.stream.base.config.job_log import get_logger
+from tocsin.stream.base.config.secrets import redact
+from tocsin.stream.base.config.settings import Settings
+from tocsin.stream.kafka.token_callback import forget_token
+
+AUTHENTICATION_ERRORS = (KafkaError._AUTHENTICATION, KafkaError._SSL, KafkaError.SASL_AUTHENTICATION_FAILED)
+"""Errors that are not retried: retries would only fill the brokers' logs or lock the account."""
+
+ALERT = "SSL alert number"
+"""Marks an error in which the broker closed the connection over a missing or untrusted client certificate.
+
+With TLS 1.3 that happens after the client considers the handshake complete, so the error code only reports a lost
+connection.
+"""
+
+LOGIN_FAILED = "a login to Kafka has failed"
+
+RECENT_SECONDS = 90.0
+"""How long a failure counts. It outlasts the longest request, and librdkafka's pause between equal errors."""
+
+
+@dataclass
+class Login:
+    """The state that all clients with the same brokers and ``kafka.client`` share.
+
+    Attributes
+    ----------
+    generation
+        Increases when the existing clients must be replaced; see `tocsin.stream.kafka.renewal`.
+    fingerprint, check_at, lock
+        The credentials of this generation, the time at which to compare them again, and the lock for doing so.
+    """
+
+    generation: int = 0
+    fingerprint: object = None
+    check_at: float = -math.inf
+    lock: threading.Lock = field(default_factory=threading.Lock)
+    _failure: str = ""
+    _failed_at: float = -math.inf
+
+    @property
+    def failure(self) -> str:
+        """The cause of a recent failure in this generation, without secrets; or an empty text."""
+        return self._failure if time.monotonic() < self._failed_at + RECENT_SECONDS else ""
+
+    def fail(self, cause: str) -> None:
+        """Record a failure. The first cause stays, because librdkafka follows that of a callback with a vague one."""
+        if not self.failure:
+            self._failure = redact(cause)
+            get_logger("tocsin.kafka").warning("%s: %s", LOGIN_FAILED, self._failure)
+        self._failed_at = time.monotonic()
+
+    def renew(self, fingerprint: object) -> None:
+        """Start a generation with credentials that have worked."""
+        self.generation += 1
+        self.fingerprint = fingerprint
+        self._failed_at = -math.inf
+
+
+_logins: dict[str, Login] = {}
+"""This process's logins, by `login_key`."""
+
+
+@dataclass(frozen=True)
+class LoginReporter:
+    """A client's ``error_cb``. It can be pickled for the workers. ``token`` has the arguments of `forget_token`."""
+
+    key: str
+    generation: int
+    token: tuple[str, str]
+
+    def __call__(self, error: KafkaError) -> None:
+        """Record a failed login, and let the next client fetch another token. That of a replaced client is no news."""
+        login = _logins.setdefault(self.key, Login())
+        if is_login_error(error) and self.generation >= login.generation:
+            forget_token(*self.token)
+            login.fail(error.str())
+
+
+def login_key(settings: Settings) -> str:
+    """Return a name for the brokers and the client properties, which is the same in every process."""
+    properties = settings.kafka.bootstrap_servers, sorted(settings.kafka.client.items())
+    return hashlib.sha256(repr(properties).encode()).hexdigest()
+
+
+def login_of(settings: Settings) -> Login:
+    """Return the state of the clients with these settings."""
+    return _logins.setdefault(login_key(settings), Login())
+
+
+def is_login_error(error: KafkaError) -> bool:
+    """Return whether an error is an authentication or TLS failure."""
+    return error.code() in AUTHENTICATION_ERRORS or ALERT in error.str()
+
+
+def login_clause(settings: Settings) -> str:
+    """Return a further clause for the message of a timeout, if a failed login may have caused it."""
+    failure = login_of(settings).failure
+    return failure and f"; {LOGIN_FAILED}, so check the credentials in kafka.client: {failure}"
