@@ -97,7 +97,7 @@ def _rewrite_record(program: ProtobufProgram, work: Workspace, size: int, out: U
     frames, fields = work.frames, program.fields
     frames[0, _FREE] = wire.DEFAULT_ITEM + 1
     to, depth = _open_message(program, work, 0, 0, size, 0, out, to)
-    # Each round writes a value, closes a message or passes a field, so the limit on the output bounds the work.
+    # Each round writes a value, closes a message or passes a field.
     while depth and 0 <= to < limit:
         message = frames[depth, _MESSAGE]
         if frames[depth, _ITEM] < frames[depth, _LAST]:
@@ -154,7 +154,7 @@ def _begin_field(program: ProtobufProgram, work: Workspace, depth: int, out: UIn
     label, first, count = program.fields[field, LABEL], work.slots[depth, place, FIRST], work.slots[depth, place, COUNT]
     if label == wire.IMPLICIT:
         count = 1
-    else:
+    elif label != wire.EXTENSION:
         to = _put_long(count, out, to)  # the branch of a union, or the number of items in a block
     frames[depth, _PLACE], frames[depth, _ITEM], frames[depth, _LAST] = place, first, first + count - 1
     if label != wire.MAPPED:

@@ -78,7 +78,7 @@ class ProtobufSchema:
             messages.append((len(fields), len(numbers), form))
             numbered += sorted((number, place) for place, number in enumerate(numbers))
             fields += [self._describe_field(field, form) for field in getattr(type_, "fields", ())]
-            fields += [(wire.UNSUPPORTED, wire.IMPLICIT, 0, -1)] * (len(numbered) - len(fields))
+            fields += [(wire.UNSUPPORTED, wire.EXTENSION, 0, -1)] * (len(numbered) - len(fields))
         columns = np.array(numbered, np.int64).reshape(-1, 2).T
         tables = np.array(messages, np.int64), np.array(fields, np.int64).reshape(-1, 4)
         self.program = ProtobufProgram(*tables, columns[0].copy(), columns[1].copy())

@@ -22,8 +22,8 @@ UNSUPPORTED, DOUBLE, FLOAT, INT64, UINT64, INT32, FIXED64, FIXED32, BOOL, STRING
 GROUP, MESSAGE, BYTES, UINT32, ENUM, SFIXED32, SFIXED64, SINT32, SINT64 = range(10, 19)
 """The types of fields, numbered as in a descriptor."""
 
-IMPLICIT, OPTIONAL, REPEATED, MAPPED = range(4)
-"""The labels of fields. An implicit field that is not set has its default value."""
+IMPLICIT, OPTIONAL, REPEATED, MAPPED, EXTENSION = range(5)
+"""The labels of fields. An implicit field that is not set has its default value. An extension is not written."""
 
 PLAIN, ENTRY, SECONDS_AND_NANOS, DECIMAL = range(4)
 """The forms of messages: any other, the entry of a map, ``Timestamp`` and ``Duration``, and Confluent's ``Decimal``."""

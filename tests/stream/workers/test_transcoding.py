@@ -122,6 +122,17 @@ def test_only_unusual_protobuf_takes_the_slow_path(register, framed, is_slow):
     assert compare(how, forms, lambda _: [Projection(frozenset(["id", "sku", "stock.-1", "at"]))]) == [is_slow] * 3
 
 
+def test_only_a_declared_extension_that_is_set_takes_the_slow_path(register):
+    how, prefix = register("""
+        name: "feed.proto" syntax: "proto2"
+        message_type { name: "Trip" field { name: "id" number: 1 type: TYPE_UINT64 }
+            extension_range { start: 10 end: 20 } }
+        extension { name: "train" extendee: ".Trip" number: 10 type: TYPE_STRING }
+    """)
+    values = [prefix + ORDER + ID + more for more in (b"", tagged(11, 2, b"x"), tagged(10, 2, b"x"))]
+    assert compare(how, [(value, []) for value in values], names_of) == [False, False, True]
+
+
 def test_a_protobuf_schema_can_be_named_by_a_guid(register):
     how, prefix = register(FILE)
     registry = decoding._registry(how)
