@@ -35,12 +35,14 @@ class EventSender(Sender):
 
     def __init__(self, settings: Settings, connection: Connection) -> None:
         super().__init__(settings, settings.topics.event_topics[0], connection)
+        partitioner = settings.kafka.client.get("partitioner", settings.subscriptions.partitioner)
+        self._hashes_empty_key = "murmur2" in str(partitioner)
         self._partition: int | None = None
         self._move_at = -math.inf  # by the clock of the timestamps, so that setting it back delays the move
 
     def send(self, key: bytes | None, value: bytes | None, **options: Any) -> None:
-        """Like `Sender.send`. An empty key counts as none, as it does for librdkafka's default partitioner."""
-        if not key:
+        """Like `Sender.send`. An empty key counts as none with librdkafka's default partitioner, which scatters it."""
+        if key is None or not (key or self._hashes_empty_key):
             has_time = "timestamp" in options
             if self._partition is None or (not has_time and time.time() >= self._move_at):
                 self._move()

@@ -6,6 +6,7 @@ import time
 from datetime import UTC, datetime
 
 import pytest
+from msgspec.structs import replace
 
 import tocsin
 from tests.support.stream.console import in_process
@@ -63,6 +64,13 @@ def test_events_with_a_key_keep_its_partition(job, client):
     client.publish_many(slowly(1000), keys=keys)
     for partition, own in enumerate(partitions(job)):
         assert {partition_of(keys[n].encode(), "consistent", 2) for _, n in own if keys[n]} == {partition}
+
+
+def test_an_empty_key_keeps_the_partition_that_javas_partitioner_gives_it(job):
+    subscriptions = replace(job.settings.subscriptions, partitioner="murmur2")
+    with tocsin.Client(settings=replace(job.settings, subscriptions=subscriptions)) as client:
+        client.publish_many(slowly(2000), keys=[""] * 2000)
+    assert len(partitions(job)[partition_of(b"", "murmur2", 2)]) == 2000
 
 
 def test_the_next_partition_gets_no_event_before_the_earlier_ones_are_acknowledged(client):
