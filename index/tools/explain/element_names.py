@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from tocsin.schemas.expression import SELF, Element, Expression, Leaf
 from tocsin.schemas.filters.leaf_printer import format_attribute
-from tocsin.schemas.functions.structure import fields_at
+from tocsin.schemas.functions.structure import elements_of, fields_at
 from tocsin.schemas.predicates import conditions_of, names_of
 from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.logic.flat_tree import flat_tree, is_leaf
@@ -35,7 +35,8 @@ def find_outer_name(leaf: Leaf, event: Event) -> str | None:
 def describe_outer_name(name: str, scope: tuple[str, ...], event: Event) -> str | None:
     """Return a message with a remedy if no element in the scope has a name, but a record around them has."""
     document, array = event.document(), full_name(scope, SELF)
-    if name in ("", SELF) or not fields_at(document, array) or fields_at(document, full_name(scope, name)):
+    has_elements = any(True for field in fields_at(document, array) for _ in elements_of(field))
+    if name in ("", SELF) or not has_elements or fields_at(document, full_name(scope, name)):
         return None
     outer_names = (full_name(scope[:depth], name) for depth in range(len(scope)))
     if (outer := next((one for one in outer_names if fields_at(document, one)), None)) is None:

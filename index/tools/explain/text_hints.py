@@ -66,8 +66,8 @@ def describe_case_miss(leaf: Leaf, event: Event) -> str | None:
     if (is_equality or isinstance(leaf, In)) and leaf_holds(leaf, event):
         return None
     wanted = _texts(event, leaf.other) if isinstance(leaf, Compare) and is_equality else getattr(leaf, "values", ())
-    exact = set(wanted)
-    lowered = {text.lower(): text for text in wanted if isinstance(text, str)}
+    exact, found = set(wanted), set(texts)
+    lowered = {text.lower(): text for text in wanted if isinstance(text, str) and text not in found}
     if (text := next((one for one in texts if one not in exact and one.lower() in lowered), None)) is None:
         return None
     return (

@@ -112,6 +112,8 @@ def _describe_hex_order(left: Iterable[object], right: Iterable[object]) -> str 
     """Diagnose hexadecimal texts whose lengths differ, or whose case changes their order."""
     sides = ([text for text in side if isinstance(text, str) and _HEX.fullmatch(text)] for side in (left, right))
     for first, second in islice(product(*sides), MAX_PAIRS):
+        if "0x0" in (first, second) and int(first, 16) != int(second, 16):
+            continue  # it is the least text too, so value > '0x0' is right
         if len(first) != len(second) or (first < second) != (first.lower() < second.lower()):
             return (
                 f"{format_value(first):.80} and {format_value(second):.80} are ordered as text, in which '0x9' comes "

@@ -58,6 +58,7 @@ def test_a_preview_spares_a_name_that_some_elements_have_and_still_corrects_a_ty
     [
         ("fee > '0x1000'", {"fee": "0x9"}, "'0x9' and '0x1000' are ordered as text"),
         ("fee between '0x10' and '0x200'", {"fee": "0x1f"}, "ordered as text"),
+        ("fee > '0x0'", {"fee": "0x00"}, "ordered as text"),
         ("fee > '0x0a'", {"fee": "0x0F"}, "in one case"),
         ("paid < field(cap)", {"paid": "0xf0", "cap": "0x100"}, "ordered as text"),
         ("any t where (fee > '0x1000')", {"t": [{"fee": "0x9"}]}, "ordered as text"),
@@ -84,6 +85,10 @@ def test_a_value_that_is_not_read_as_it_looks_gets_a_hint(text, event, words):
         ("any none where (latest.band = 'g')", STAR),
         ("any item where (item.id = 1)", {"item": [{"item": {"id": 2}}, {"id": 1}]}),
         ("word > '0x00ff'", {"word": "0x0009"}),
+        ("value > '0x0'", {"value": "0x14d1"}),
+        ("any items where (price > 5)", {"price": 9, "items": []}),
+        ("tags contains all ('a', 'b')", {"tags": ["a", "B", "b"]}),
+        ("tags not in ('a')", {"tags": ["A", "a"]}),
         ("owner = '0xAB'", {"owner": "0xcd"}),
         ("tags in ('a', 'b')", {"tags": ["a", "B"]}),
         ("lower(owner) = 'ann'", {"owner": "Ann"}),
