@@ -13,8 +13,8 @@ _REACH: Final = 100
 
 _POWER: Final = re.compile(r"(?<![\w.])(?:([0-9]+(?:\.[0-9]+)?) ?\* ?)?(10|2) ?(?:\^|\*\*) ?(-?[0-9]{1,2})(?![\w.])")
 _NAME_WITH_UNIT: Final = re.compile(
-    r"(?<![\w.])(?:(?!(?:and|or|not|where) )[^\W\d]\w* ){1,5}[(\[][^][()'\",\n]{1,20}[)\]]"
-    r"(?=\s*(?:[<>=!]|(?:between|in|is|not|exists)\b))",
+    r"(?<![\w.])(?:(?!(?:and|or|not|where) )[^\W\d]\w*(?: |(?=[(\[][°%€£]))){1,5}"
+    r"[(\[][^][()'\",\n]{1,20}[)\]](?=\s*(?:[<>=!]|(?:between|in|is|not|exists)\b))",
     re.IGNORECASE,
 )
 

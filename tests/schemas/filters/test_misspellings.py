@@ -36,6 +36,8 @@ def rejection_of(text, **fields):
         ("any a where (x > {})", "10^18", "1e18"),
         ("size < {}", "2^32", "4294967296"),
         ("{} > 8", "Temp (°C)", '"Temp (°C)"'),
+        ("{} > 8", "Temp(°C)", '"Temp(°C)"'),
+        ("a = 1 and {} > 8", "Net rate[%]", '"Net rate[%]"'),
         ("{} > 8", "Weight (kg)", '"Weight (kg)"'),
         ("a = 1 and {} between 1 and 5", "Top speed (km/h)", '"Top speed (km/h)"'),
         ("not {} = 8", "Temp [°C]", '"Temp [°C]"'),
