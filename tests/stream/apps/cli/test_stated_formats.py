@@ -189,3 +189,9 @@ def test_every_command_that_reads_events_takes_both_options(command, tmp_path):
     (file := tmp_path / "sheet.csv").write_bytes("a,b\né,2024\n1,2\n".encode("cp1252"))
     options = "--header-line=2", "--encoding=cp1252", "--text-column=c"
     assert "the header has 'é, 2024'" in tocsin(flights_index(tmp_path), *command.split(), str(file), *options).stderr
+
+
+def test_json_in_a_code_page_is_rejected_with_the_option_that_reads_it(tmp_path):
+    (file := tmp_path / "events.jsonl").write_text('{"city": "Köln"}\n', "cp1252")
+    assert "--encoding cp1252" in in_process("preview", "city = 'Köln'", str(file)).stderr
+    assert "1 of 1" in in_process("preview", "city = 'Köln'", str(file), "--encoding=cp1252").stdout

@@ -211,7 +211,8 @@ def decode_record(record: Record, decode: Callable[[bytes], Decoded]) -> Decoded
     try:
         return decode(record.value)
     except ValidationError as error:
-        raise BadRecord(f"{error}{_context(record.value, str(error))}") from error
+        option = "; or name the file's encoding, such as --encoding cp1252" if error.code.endswith(".utf8") else ""
+        raise BadRecord(f"{error}{_context(record.value, str(error))}{option}") from error
 
 
 def single_line(value: bytes) -> bytes:
