@@ -44,8 +44,12 @@ _CLASS_PART: Final = re.compile(rf"({_UNICODE_CLASS})|(-(?:\\x\{{|[^\0-\x7f]))|(
 
 @dataclass(slots=True)
 class _Part:
-    """A part of a pattern. ``atom`` is the character that it repeats: "" for none, and None if that is unknown."""
+    """A part of a pattern. ``first`` and ``atom`` are the characters that it repeats at its start and at its end.
 
+    They are "" for none, and None if that is unknown.
+    """
+
+    first: str | None = None
     atom: str | None = None
     exits: int = 0
     pairs: int = 0
@@ -54,9 +58,10 @@ class _Part:
 
     def append(self, part: _Part) -> None:
         """Extend this sequence."""
-        if "" in (self.atom, part.atom) or (self.exits > _FEW_EXITS and _differ(self.atom, part.atom)):
+        if "" in (self.atom, part.first) or (self.exits > _FEW_EXITS and _differ(self.atom, part.first)):
             self.pairs += self.exits**2
             self.exits = 0
+        self.first = self.first if self.nodes else part.first
         self.atom = part.atom
         self.add(part)
 
@@ -93,16 +98,19 @@ def estimate_work(pattern: str, limit: float) -> float:
                 choice.start = token.end()
                 sequence = _Part()
             elif kind == "close" and enclosing:
-                last = _Part("" if sequence.atom == "" else None, nodes=not sequence.nodes)
+                last = _Part(sequence.first, sequence.atom, nodes=not sequence.nodes)
+                if choice.nodes:  # alternatives may be merged into any class
+                    last.first, last.atom = None, "" if sequence.atom == "" else None
                 last.add(choice)
                 last.add(sequence)
                 choice, sequence = enclosing.pop()
                 steps += last.nodes * 3 / _PAIRS_PER_STEP  # they are copied into the enclosing group
             elif kind == "dots":
-                last = _Part(".", nodes=len(token[0]))
+                last = _Part(".", ".", nodes=len(token[0]))
                 steps += _NODE_STEPS * last.nodes
             else:
-                last = _Part(token[0] if kind is None else _repeated_character(token[kind]), nodes=1)
+                atom = token[0] if kind is None else _repeated_character(token[kind])
+                last = _Part(atom, atom, nodes=1)
                 steps += _NODE_STEPS + (_class_steps(token[0], pattern) if kind is None and len(token[0]) > 2 else 0)
     sequence.append(last)
     choice.add(sequence)
