@@ -50,6 +50,27 @@ def test_the_smallest_parts_give_the_answers_of_the_oracle(smallest_parts, seed)
         assert [rows(matcher, one) for one in alone] == [expected(population, [event])] * 3
 
 
+@pytest.mark.parametrize(("levels", "most_passes"), [(3, 3), (4, 1), (8, 1)])
+def test_the_innermost_elements_of_a_document_are_matched_few_times(levels, most_passes, monkeypatch):
+    read, attributes_of = [], elements.attributes_of
+    monkeypatch.setattr(elements, "attributes_of", lambda element: read.append(element) or attributes_of(element))
+    population = numbered([parse_filter("any a where (" * levels + "b = 1" + ")" * levels)])
+    text = '{"a":[' * levels + '{"b":2},' * 10 + '{"b":1}' + "]}" * levels
+    events = [decode_event(text.encode())]
+    assert rows(opened(BlockEngine(), population), EventBlock.from_events(events)) == expected(population, events) != []
+    assert 1 <= read.count({"b": 2}) <= most_passes
+
+
+def test_only_an_equal_element_of_the_same_event_and_path_is_skipped():
+    population = numbered(parse_filter(f"any {path} where (@ = {one})") for path in "ab" for one in ("1", "true", "2"))
+    large = 2**64  # which has two values
+    records = [{"a": [1, 1, True], "b": [1, large]}, {"a": [True, 1, large, large], "b": [2, 2]}]
+    events = [decode_event(json.dumps(record).encode()) for record in records]
+    found = rows(opened(BlockEngine(), population), EventBlock.from_events(events))
+    assert found == expected(population, events)
+    assert len(found) == 6
+
+
 def test_pruning_keeps_one_value_of_each_kind_with_its_weight(smallest_parts):
     filters = ["a % 7 in (1^2, 2^3)", "a % 7 within (1, 2)", "a * 2 within (2, 4)", "2 < a * 3 < 4", "a * 3 > 50"]
     filters += [f"substring(t, 2) {test}" for test in ("contains 'b'", "matches 'x[0-9]+'", "> 'w'", "exists")]

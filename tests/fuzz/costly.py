@@ -227,6 +227,10 @@ EVENTS: dict[str, Family] = {
         {"filter": "any a where (any a where (b contains 'x'))"},
         nest('{"a":[', [{"b": w} for w in words(n // 20)] + [{}] * n, "]}", 2),
     ),
+    "elements far down": lambda n: Case(
+        {"filter": "any a where (" * 8 + "b contains 'x'" + ")" * 8},
+        nest('{"a":[', [{"b": w} for w in words(n // 20)] + [{}] * n, "]}", 8),
+    ),
 }
 
 FAMILIES = TREES | FILTERS | PATTERNS | IMPORTS | EVENTS

@@ -43,12 +43,15 @@ from tocsin.schemas.traits import Evaluation, Reads
 MAX_NESTED_BYTES: Final = 2**16
 """An ``element`` around a larger one is not rewritten, because each level would index all of that one again."""
 
+MAX_LEVELS: Final = 3
+"""An ``element`` with more levels is not rewritten, because each level would match the innermost elements again."""
+
 
 def can_flatten(leaf: Element) -> bool:
     """Return whether the condition can be expressed with the dotted names below the path.
 
     That excludes ``*``, tests of the structure of ``@``, paths that may lie outside of a record's value, and
-    more than `MAX_NESTED_BYTES` of inner elements.
+    inner elements beyond `MAX_NESTED_BYTES` or `MAX_LEVELS`.
     """
     return _Names.of(leaf).can_flatten
 
@@ -81,9 +84,10 @@ class _Names(NamedTuple):
         reads_self = False
         nested_bytes = 0
         for test in iterate_tests(leaf.where):
-            nested_bytes += len(msgspec.msgpack.encode(test)) if type(test) is Element else 0
-            if nested_bytes > MAX_NESTED_BYTES:
-                return cls(False, True)
+            if type(test) is Element:
+                nested_bytes += len(msgspec.msgpack.encode(test))
+                if nested_bytes > MAX_NESTED_BYTES or _count_levels(test) >= MAX_LEVELS:
+                    return cls(False, True)
             for attribute in inputs_of(test).values():
                 if attribute == SELF and test.traits.reads is Reads.STRUCTURE:
                     return cls(False, True)
@@ -92,6 +96,10 @@ class _Names(NamedTuple):
                         return cls(False, True)
                     reads_self |= name == SELF
         return cls(not leaf.attribute.startswith("$"), reads_self)
+
+
+def _count_levels(leaf: Element) -> int:
+    return 1 + max((_count_levels(test) for test in iterate_tests(leaf.where) if type(test) is Element), default=0)
 
 
 def _flatten(leaf: Element, reads_self: bool) -> list[Expression]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import marshal
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -23,7 +24,7 @@ from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.expression import SELF
 from tocsin.schemas.functions.structure import IndexedDocument, Paths, attributes_of, elements_of
-from tocsin.schemas.records import Event
+from tocsin.schemas.records import Document, Event
 
 MAX_PROJECTED_NAMES = 1 << 15
 """Below each path, the names that its conditions read are projected. If there are more in total, documents are read.
@@ -41,6 +42,7 @@ _FIRST_ENTRIES, _KEPT_ENTRIES, _BYTES_PER_ENTRY = 1 << 11, 1 << 17, 32
 
 _NO_TOPS = np.zeros(0, np.int32)
 _DOT = ord(".")
+_MARSHAL_VERSION = 2  # later versions depend on which objects are shared or interned
 
 
 class ElementTests:
@@ -91,16 +93,29 @@ class ElementTests:
         elements: list[Event] = []
         values = 0
         for event, document in zip(events.tolist(), block.select(events).documents, strict=True):
-            for path, value in self._paths.find(document):
-                for element in elements_of(value):
-                    attributes = {PATH: (path,), **attributes_of(element)}
-                    owners.append(event)
-                    elements.append(Event(attributes, source=IndexedDocument(element)))
-                    if (values := values + sum(map(len, attributes.values()))) >= MAX_PARSED_VALUES:
-                        self._match_parsed(elements, owners, block, results)
-                        owners, elements, values = [], [], 0
+            for path, element in self._distinct_elements(document):
+                attributes = {PATH: (path,), **attributes_of(element)}
+                owners.append(event)
+                elements.append(Event(attributes, source=IndexedDocument(element)))
+                if (values := values + sum(map(len, attributes.values()))) >= MAX_PARSED_VALUES:
+                    self._match_parsed(elements, owners, block, results)
+                    owners, elements, values = [], [], 0
         if elements:
             self._match_parsed(elements, owners, block, results)
+
+    def _distinct_elements(self, document: Document) -> Iterator[tuple[str, Document]]:
+        """Yield each path's elements without repeats, because an element of two bytes costs as much as a large one."""
+        seen: set[bytes] = set()
+        for path, value in self._paths.find(document):
+            for element in elements_of(value):
+                try:
+                    key = marshal.dumps((path, element), _MARSHAL_VERSION)  # unlike ==, it tells true from 1
+                except ValueError:  # it has a value of a class of ours, such as a type name
+                    yield path, element
+                    continue
+                if key not in seen:
+                    seen.add(key)
+                    yield path, element
 
     def _match_parsed(self, elements: list[Event], owners: list[int], block: EventBlock, results: Results) -> None:
         owner = np.array(owners, np.int32)
