@@ -151,7 +151,10 @@ class _Flattener:
     def _check_empty(self, name: str, value: Any, depth: int) -> None:
         """Check that a field with an overlong name holds no value, without copying the name for each of its parts."""
         try:
-            self._add_list(name[: self._longest_prefix], (value,), depth)
+            if type(value) is dict and depth < self._depth:  # with three frames a level, the stack could run out
+                self.add_members(name[: self._longest_prefix] + ".", value, depth + 1)
+            else:
+                self._add_list(name[: self._longest_prefix], (value,), depth)
         except ValidationError as error:
             if error.code != "attribute.too_long":
                 raise

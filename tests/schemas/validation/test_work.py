@@ -164,6 +164,15 @@ def test_an_overlong_name_of_an_event_is_valid_only_without_values():
         decode_event(costly.encode({name: {"b": [{}]}}), None, Limits(depth=3))
 
 
+def test_the_verdict_on_an_overlong_name_does_not_depend_on_the_callers_stack():
+    event = costly.encode(costly.nest('{"' + "n" * 2_000 + '":', "null", "}", 298))
+
+    def decode_below(frames):
+        return decode_below(frames - 1) if frames else decode_event(event, None, Limits(depth=300))
+
+    assert decode_below(150).attributes == {}
+
+
 def test_fields_below_a_long_name_stay_mapped_if_the_limit_allows_that_name():
     name = "n" * 5_000
     record = costly.query(
