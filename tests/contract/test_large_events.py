@@ -4,6 +4,7 @@ import json
 import random
 import tracemalloc
 
+import numba
 import numpy as np
 import pytest
 
@@ -59,6 +60,18 @@ def test_the_innermost_elements_of_a_document_are_matched_few_times(levels, most
     events = [decode_event(text.encode())]
     assert rows(opened(BlockEngine(), population), EventBlock.from_events(events)) == expected(population, events) != []
     assert 1 <= read.count({"b": 2}) <= most_passes
+
+
+@pytest.mark.skipif(numba.config.DISABLE_JIT, reason="without the JIT, a nested index always reads documents")
+def test_the_elements_of_a_document_are_encoded_without_the_names_that_no_condition_reads(monkeypatch):
+    names, match = set(), elements.match_in_batches
+    monkeypatch.setattr(
+        elements, "match_in_batches", lambda index, block: names.update(block.attributes) or match(index, block)
+    )
+    matcher = opened(BlockEngine(), numbered([parse_filter("any a where (any a where (b = 1))")]))
+    assert rows(matcher, EventBlock.from_events([decode_event(b'{"a":{"a":[{"b":1},{"c":2}]}}')]))
+    assert "b" in names
+    assert names.isdisjoint({"c", "a.c"})
 
 
 def test_only_an_equal_element_of_the_same_event_and_path_is_skipped():

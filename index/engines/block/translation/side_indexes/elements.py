@@ -25,6 +25,7 @@ from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.expression import SELF
 from tocsin.schemas.functions.structure import IndexedDocument, Paths, attributes_of, elements_of
 from tocsin.schemas.records import Document, Event
+from tocsin.schemas.values import Value
 
 MAX_PROJECTED_NAMES = 1 << 15
 """Below each path, the names that its conditions read are projected. If there are more in total, documents are read.
@@ -94,7 +95,7 @@ class ElementTests:
         values = 0
         for event, document in zip(events.tolist(), block.select(events).documents, strict=True):
             for path, element in self._distinct_elements(document):
-                attributes = {PATH: (path,), **attributes_of(element)}
+                attributes = {PATH: (path,), **self._read_attributes(element)}
                 owners.append(event)
                 elements.append(Event(attributes, source=IndexedDocument(element)))
                 if (values := values + sum(map(len, attributes.values()))) >= MAX_PARSED_VALUES:
@@ -102,6 +103,11 @@ class ElementTests:
                     owners, elements, values = [], [], 0
         if elements:
             self._match_parsed(elements, owners, block, results)
+
+    def _read_attributes(self, element: Document) -> dict[str, tuple[Value, ...]]:
+        """Leave out what no condition reads, as nodes do. Otherwise each level would encode all names below it."""
+        found, names = attributes_of(element), self._inner.names
+        return found if self._matcher.reads_documents else {name: found[name] for name in found if name in names}
 
     def _distinct_elements(self, document: Document) -> Iterator[tuple[str, Document]]:
         """Yield each path's elements without repeats, because an element of two bytes costs as much as a large one."""
