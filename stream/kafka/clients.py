@@ -137,7 +137,8 @@ def admin(settings: Settings, contact: ConnectionErrors | None = None) -> AdminC
     try:
         return AdminClient(configuration)
     except KafkaException as error:
-        if is_login_error(error.args[0]):  # the token callback has failed
+        if is_login_error(error.args[0]):  # the token callback has failed, or librdkafka has refused its token
+            configuration["error_cb"](error.args[0])
             raise unreachable_error(settings, error) from error
         raise configuration_error(error) from error
 

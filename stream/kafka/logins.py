@@ -6,7 +6,7 @@ import hashlib
 import math
 import threading
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from confluent_kafka import KafkaError
 
@@ -30,6 +30,9 @@ LOGIN_FAILED = "a login to Kafka has failed"
 RECENT_SECONDS = 90.0
 """How long a failure counts. It outlasts the longest request, and librdkafka's pause between equal errors."""
 
+RETIREMENT_SECONDS = 90.0
+"""How long after a renewal the failures of earlier clients are no news. Those of a job are never replaced."""
+
 
 @dataclass
 class Login:
@@ -37,22 +40,26 @@ class Login:
 
     Attributes
     ----------
-    generation
-        Increases when the existing clients must be replaced; see `tocsin.stream.kafka.renewal`.
-    fingerprint, check_at, lock
-        The credentials of this generation, the time at which to compare them again, and the lock for doing so.
+    generation, renewed_at
+        Increases when the existing clients must be replaced, and the time of that; see `tocsin.stream.kafka.renewal`.
+    fingerprint, is_changed, check_at
+        The latest credentials, whether they have changed in this generation, and the time at which to look again.
+    trial
+        The thread that tries them.
     """
 
     generation: int = 0
+    renewed_at: float = -math.inf
     fingerprint: object = None
+    is_changed: bool = False
     check_at: float = -math.inf
-    lock: threading.Lock = field(default_factory=threading.Lock)
+    trial: threading.Thread | None = None
     _failure: str = ""
     _failed_at: float = -math.inf
 
     @property
     def failure(self) -> str:
-        """The cause of a recent failure in this generation, without secrets; or an empty text."""
+        """The cause of a recent failure, without secrets; or an empty text."""
         return self._failure if time.monotonic() < self._failed_at + RECENT_SECONDS else ""
 
     def fail(self, cause: str) -> None:
@@ -62,11 +69,15 @@ class Login:
             get_logger("tocsin.kafka").warning("%s: %s", LOGIN_FAILED, self._failure)
         self._failed_at = time.monotonic()
 
-    def renew(self, fingerprint: object) -> None:
-        """Start a generation with credentials that have worked."""
-        self.generation += 1
-        self.fingerprint = fingerprint
+    def succeed(self) -> None:
+        """Forget the failure, because a new client has logged in."""
         self._failed_at = -math.inf
+
+    def renew(self) -> None:
+        """Start a generation with credentials that have worked."""
+        self.is_changed = False
+        self.renewed_at = time.monotonic()
+        self.generation += 1
 
 
 _logins: dict[str, Login] = {}
@@ -82,9 +93,10 @@ class LoginReporter:
     token: tuple[str, str]
 
     def __call__(self, error: KafkaError) -> None:
-        """Record a failed login, and let the next client fetch another token. That of a replaced client is no news."""
+        """Record a failed login, and let the next client fetch another token."""
         login = _logins.setdefault(self.key, Login())
-        if is_login_error(error) and self.generation >= login.generation:
+        is_retiring = self.generation < login.generation and time.monotonic() < login.renewed_at + RETIREMENT_SECONDS
+        if is_login_error(error) and not is_retiring:
             forget_token(*self.token)
             login.fail(error.str())
 

@@ -7,6 +7,7 @@ librdkafka calls the function directly. Spark's Java client runs this module as 
 from __future__ import annotations
 
 import contextlib
+import os
 import pkgutil
 import sys
 import threading
@@ -18,6 +19,7 @@ from typing import Final, NamedTuple
 from confluent_kafka import KafkaError
 
 from tocsin.schemas.errors import TocsinError, first_line
+from tocsin.stream.base.config.secrets import redact
 
 CALLBACK: Final = "oauth_cb"
 ARGUMENT: Final = "sasl.oauthbearer.config"
@@ -49,6 +51,16 @@ _tokens: dict[tuple[str, str], tuple[Token, float]] = {}
 """This process's tokens and the times at which a refresh is due, by the function's name and argument."""
 
 _fetching = threading.Lock()
+
+
+def _reset_after_fork() -> None:
+    """Let a child, which may log in as another principal, start afresh. The thread that held the lock is gone."""
+    global _fetching
+    _fetching = threading.Lock()
+    _tokens.clear()
+
+
+os.register_at_fork(after_in_child=_reset_after_fork)
 
 
 def forget_token(name: str, argument: str) -> None:
@@ -121,7 +133,7 @@ class TokenCallback:
         return token._replace(extensions=dict(token.extensions))
 
     def _error(self, problem: str) -> TocsinError:
-        return TocsinError(f"the token callback {self.name} (kafka.client.{CALLBACK}) {problem}")
+        return TocsinError(f"the token callback {self.name} (kafka.client.{CALLBACK}) {redact(problem)}")
 
 
 def check_callback(client: Mapping[str, str]) -> None:

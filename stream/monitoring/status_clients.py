@@ -12,7 +12,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.logins import LOGIN_FAILED, login_of
+from tocsin.stream.kafka.logins import login_clause
 from tocsin.stream.kafka.renewal import CredentialWatch
 from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
 from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
@@ -41,8 +41,8 @@ class StatusClients:
         if (generation := self._watch.generation()) != self._generation:
             self._generation = generation
             self.close()
-        if failure := login_of(self._settings).failure:
-            raise TocsinError(f"{LOGIN_FAILED}: {failure}")
+        if self._open is None:  # the watch tries the login, at a slower pace
+            self._check_login()
         opened = self._open = self._open or OpenClients(self._settings)
         opened.ends.clear_cache()
         try:
@@ -51,6 +51,11 @@ class StatusClients:
             self.close()  # a client that has lost its brokers can stall permanently
             raise
         opened.close_idle_readers()
+        self._check_login()
+
+    def _check_login(self) -> None:
+        if clause := login_clause(self._settings):
+            raise TocsinError(clause.removeprefix("; "))
 
     def close(self) -> None:
         """Disconnect."""

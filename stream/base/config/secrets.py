@@ -62,7 +62,8 @@ def resolve_references(name: str, text: str) -> str:
         return _PROVIDERS[found[1]](name, found[2])
 
     result = _REFERENCE.sub(value, text)
-    if is_secret(name):
+    # A token callback's argument can be a region or a key. A reference suggests the second.
+    if is_secret(name) or (name.endswith("sasl.oauthbearer.config") and result != text):
         _seen.update(part for part in {result, result.partition(":")[2]} if len(part) >= MIN_SECRET_LENGTH)
     return result
 
