@@ -25,6 +25,7 @@ class StoredState:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._copy: _Copy | None = None
+        self._metadata: clients.BrokerMetadata | None = None  # kept, because a new client can cost an OAuth token
 
     def read(self) -> AlertState:
         """Return the state after the last round in the log. It is empty if the job has never had a policy.
@@ -34,23 +35,31 @@ class StoredState:
         TocsinError
             A permission is missing, the brokers do not respond, or the log is another job's or incomplete.
         """
-        settings, name = self._settings, alert_topic_of(self._settings)
-        with clients.BrokerMetadata(settings, {name: "Read"}) as ends:
-            while ends.partitions(name) and ends.of(name)[0] and (position := _usable_position(settings, ends)):
-                try:
-                    return self._read_to(position, ends.of(name)[0])
-                except KafkaException as error:
-                    if position.start >= ends.beginnings(name)[0]:  # otherwise a newer snapshot has replaced them
-                        reason = error.args[0].str()
-                        raise TocsinError(f"cannot read the alert log {name}: {reason}; try again") from error
-        self.close()
-        return AlertState()
+        metadata = self._metadata or clients.BrokerMetadata(self._settings, {alert_topic_of(self._settings): "Read"})
+        metadata.clear_cache()
+        self._metadata = None  # a client that fails may have stalled permanently
+        state = self._read(metadata)
+        self._metadata = metadata
+        return state
 
     def close(self) -> None:
-        """Discard the copy."""
+        """Discard the copy, and disconnect."""
+        self._metadata = None
         if self._copy is not None:
             self._copy.close()
             self._copy = None
+
+    def _read(self, ends: clients.BrokerMetadata) -> AlertState:
+        settings, name = self._settings, alert_topic_of(self._settings)
+        while ends.partitions(name) and ends.of(name)[0] and (position := _usable_position(settings, ends)):
+            try:
+                return self._read_to(position, ends.of(name)[0])
+            except KafkaException as error:
+                if position.start >= ends.beginnings(name)[0]:  # otherwise a newer snapshot has replaced them
+                    reason = error.args[0].str()
+                    raise TocsinError(f"cannot read the alert log {name}: {reason}; try again") from error
+        self.close()
+        return AlertState()
 
     def _read_to(self, position: Position, end: int) -> AlertState:
         try:

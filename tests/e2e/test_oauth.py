@@ -162,12 +162,16 @@ def test_a_group_reads_on_after_ctrl_c_during_a_successful_replacement(kafka, ca
 
 def test_the_server_keeps_the_clients_of_its_status(kafka, oidc, provider, tmp_path, monkeypatch):
     monkeypatch.setattr(backend, "STATUS_SECONDS", 0.0)
+    monkeypatch.setattr(backend, "FIRING_SECONDS", 0.0)
+    monkeypatch.setattr(backend, "FIRING_PAUSE_PER_WORK", 0.0)
     folders = {"job.index_dir": str(tmp_path / "index"), "job.checkpoint_dir": str(tmp_path / "state")}
     settings = _settings(kafka[1], oidc | folders | {"job.emit": "forward", "job.standby": "true"})
     ensure_topics(settings)
     with served(settings) as api:
         assert api("GET", "/api/status").body["kafka"] is None
+        assert api("GET", "/api/firing").status == 200
         before = provider.requests
+        assert [api("GET", "/api/firing").status for _ in range(5)] == [200] * 5
         assert [len(api("GET", "/api/status").body["groups"]) for _ in range(5)] == [2] * 5
         assert provider.requests == before
 

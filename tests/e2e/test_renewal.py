@@ -109,7 +109,7 @@ def test_a_queued_record_fails_before_the_new_producer_sends_and_is_not_sent_aga
         monkeypatch.setattr(connection, "ACKNOWLEDGE_SECONDS", 30.0)
         deployment.renew()
         wait_for(lambda: shared.producer() is not old, PATIENCE)
-        assert len(old) == 0
+        assert stuck._error is not None  # the length of its queue would also count log lines
         Sender(deployment.settings, deployment.topic, shared).send_alone(None, b'{"n": 1}')
         with pytest.raises(TocsinError, match="cannot deliver a record"):
             stuck.send(None, b'{"n": 2}')
