@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import ctypes
 import hashlib
 import math
 import threading
 import time
 from dataclasses import dataclass
 
-from confluent_kafka import KafkaError
+from confluent_kafka import KafkaError, KafkaException
 
 from tocsin.stream.base.config.job_log import get_logger
 from tocsin.stream.base.config.secrets import redact
@@ -32,6 +33,9 @@ RECENT_SECONDS = 90.0
 
 RETIREMENT_SECONDS = 90.0
 """How long after a renewal the failures of earlier clients are no news. Those of a job are never replaced."""
+
+_check_error_flag = ctypes.pythonapi.PyErr_Occurred
+"""Raises the exception that a caller in C has already set. Any other call would turn it into a SystemError."""
 
 
 @dataclass
@@ -94,6 +98,10 @@ class LoginReporter:
 
     def __call__(self, error: KafkaError) -> None:
         """Record a failed login, and let the next client fetch another token."""
+        try:
+            _check_error_flag()  # the constructor of a consumer that got no token calls this while it fails
+        except KafkaException as pending:  # on Python 3.11, confluent-kafka would pass on only its argument
+            raise KafkaException(*pending.args) from None
         login = _logins.setdefault(self.key, Login())
         is_retiring = self.generation < login.generation and time.monotonic() < login.renewed_at + RETIREMENT_SECONDS
         if is_login_error(error) and not is_retiring:

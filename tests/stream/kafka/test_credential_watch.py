@@ -6,7 +6,7 @@ import time
 from itertools import count
 
 import pytest
-from confluent_kafka import KafkaError
+from confluent_kafka import Consumer, KafkaError, KafkaException
 
 import tocsin
 from tests.support.stream.mock_cluster import mock_cluster
@@ -161,3 +161,10 @@ def test_a_token_that_librdkafka_refuses_is_dropped():
     with pytest.raises(TocsinError, match="a login to Kafka has failed"):
         clients.connect(settings)
     assert token_callback._tokens == {}
+
+
+def test_a_consumer_without_a_token_fails_with_the_error_of_kafka():
+    settings = settings_with(*OAUTH, f"oauth_cb={__name__}:quoting")
+    with pytest.raises(KafkaException, match="OAuth token not set"):
+        Consumer(clients.group_reader(settings, "readers"))
+    assert "raised ValueError" in login_clause(settings)
