@@ -73,4 +73,5 @@ def test_every_stored_form_of_a_scoped_subscription_is_rejected(tmp_path):
     output = subprocess.run(command, input=pickle.dumps(stored), stdout=subprocess.PIPE, env=environment, check=True)
     errors = json.loads(output.stdout)
     assert errors.keys() == stored.keys()
-    assert all("'scope'" in error or "this version reads 1 to 8" in error for error in errors.values()), errors
+    causes = "'scope'", "this version reads 1 to 8", "'work'"  # the last is a limit in a pickled matcher
+    assert all(any(cause in error for cause in causes) for error in errors.values()), errors
