@@ -115,7 +115,8 @@ class ElementTests:
         for path, value in self._paths.find(document):
             for element in elements_of(value):
                 try:
-                    key = marshal.dumps((path, element), _MARSHAL_VERSION)  # unlike ==, it tells true from 1
+                    # Unlike ==, this tells true from 1.
+                    key = marshal.dumps((path, element), _MARSHAL_VERSION)  # type: ignore[arg-type]
                 except ValueError:  # it has a value of a class of ours, such as a type name
                     yield path, element
                     continue
