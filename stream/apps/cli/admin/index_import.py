@@ -298,7 +298,7 @@ def _split(line: bytes) -> tuple[bytes | msgspec.Raw, bytes]:
     except RecursionError:
         leading = _leading_id.match(line)
         if leading is None:
-            message = "a line nested this deeply must start with a string 'id' field"
+            message = "a line nested this deeply must start with a string 'id' field, followed by a comma"
             raise ValidationError("subscription.json", message) from None
         return leading[1], b"{" + line[leading.end() :]
     return members.pop("id"), msgspec.json.encode(members)

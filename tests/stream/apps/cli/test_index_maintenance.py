@@ -252,11 +252,11 @@ def test_a_tree_that_is_nested_deeply_is_imported_when_its_id_comes_first(index:
         ('{"expression":@}', "must start with a string 'id' field"),
         ('{"id":@}', "must start with a string 'id' field"),
         ('{"id":@,"filter":"a = 1"}', "must start with a string 'id' field"),
-        ("@", "the line is not a JSON object with a string or integer 'id'"),
+        ("@", "must start with a string 'id' field"),
         ('{"id":"s","expression":@}', "nested too deeply"),
         ('{"id" : "s", "labels":@}', "nested too deeply"),
         ('{"id":"\\ud800","expression":@}', "the line is not a JSON object with a string or integer 'id'"),
-        ('{"id":"s" "expression":@}', "the line is not a JSON object with a string or integer 'id'"),
+        ('{"id":"s" "expression":@}', "followed by a comma"),
     ],
 )
 def test_a_line_that_is_nested_too_deeply_is_rejected(index: Path, line: str, message: str, depth: int) -> None:
