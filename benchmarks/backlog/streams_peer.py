@@ -99,5 +99,5 @@ def _describe_events(settings: Settings, folder: Path) -> list[str]:
 
 
 def _count_conditions(pattern: Mapping[str, Any]) -> int:
-    """Return the score that the job gives a match of this pattern."""
-    return sum(_count_conditions(value) if isinstance(value, dict) else 1 for value in pattern.values())
+    """Return the score that the job gives a match of this pattern. Several conditions on one object add nothing."""
+    return sum(not isinstance(value, dict) or _count_conditions(value) == 1 for value in pattern.values())

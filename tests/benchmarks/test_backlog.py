@@ -9,7 +9,9 @@ import pytest
 
 from benchmarks.backlog import trial
 from benchmarks.backlog.run import _parse_options, group_contenders
+from benchmarks.backlog.streams_peer import _count_conditions
 from tests.support.waiting import wait_for
+from tocsin import Matcher
 
 
 @pytest.fixture
@@ -43,6 +45,16 @@ def test_the_peer_is_paired_with_the_first_job(contenders, groups):
 
 def test_by_default_the_peer_is_paired_with_the_default_job():
     assert group_contenders(_parse_options([]).contenders)[0] == ["streams", "driver"]
+
+
+@pytest.mark.parametrize(
+    "pattern", [{"a": [1], "b": [2]}, {"a": [1], "o": {"c": [3]}}, {"a": [1], "o": {"c": [3], "d": [4]}}]
+)
+def test_the_peer_gives_a_pattern_the_score_of_the_job(pattern):
+    matcher = Matcher()
+    matcher.add_many({"s": {"event_pattern": pattern}})
+    [match] = matcher.match({"a": 1, "b": 2, "o": {"c": 3, "d": 4}})
+    assert _count_conditions(pattern) == match.score
 
 
 def test_only_one_contender_runs_in_each_turn(trials):
