@@ -1,4 +1,4 @@
-"""Compare what alert policies cost the workers, the alert log and the alert stage with release 0.2.0.
+"""Compare what alert policies cost the workers, the alert log and the alert stage with the last release.
 
 Both versions run `benchmarks.alerts.probe` and take turns with each micro-batch. Times are CPU time, without Spark and
 Kafka. The workloads (seed 1):
@@ -23,14 +23,13 @@ from benchmarks.alerts import probe
 from benchmarks.alerts.probe import WORKLOADS, Cost
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE, start_module
-from benchmarks.support.releases import check_out
+from benchmarks.support.releases import RELEASES, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import format_ratio, format_spread
 from benchmarks.support.tables import format_figures
 
-RELEASE, PRESENT = "c7a8527", "present"
-NEW_OPTIONS = {"thresholds with until": "thresholds"}
-"""The workloads that the release cannot run, and those that stand for them."""
+RELEASE = list(RELEASES)[-1]
+PRESENT = "present"
 
 Costs = dict[str, dict[str, list[Cost]]]
 """The rounds of each version and workload."""
@@ -76,7 +75,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--rounds", type=command.count, default=5, help="micro-batches of each workload (5)")
     options = parser.parse_args(argv)
     require_folder()
-    costs = measure_costs({RELEASE: check_out(RELEASE), PRESENT: PRESENT_SOURCE}, options.rounds)
+    costs = measure_costs({RELEASE: check_out(RELEASES[RELEASE]), PRESENT: PRESENT_SOURCE}, options.rounds)
     write_json(RESULTS / "alert_costs.json", costs)
     print(format_costs(costs))
 
@@ -91,7 +90,7 @@ def measure_costs(versions: dict[str, Path], rounds: int) -> Costs:
         }
         for _ in range(rounds):
             for name in WORKLOADS:
-                for version in (version for version in versions if version == PRESENT or name not in NEW_OPTIONS):
+                for version in versions:
                     costs[version][name].append(probes[version].ask(name, Cost))
     for name, own in costs.get(RELEASE, {}).items():
         assert [cost.alerts for cost in own] == [cost.alerts for cost in costs[PRESENT][name]], f"{name}: other alerts"
@@ -102,13 +101,13 @@ def format_costs(costs: Costs) -> str:
     """Return the table."""
 
     def samples(version: str, row: Comparison) -> list[float]:
-        rounds = costs[version].get(row.workload) or costs[version][NEW_OPTIONS[row.workload]]
+        rounds = costs[version][row.workload]
         bases = [getattr(cost, row.field) for cost in costs[version][row.base]] if row.base else [1] * len(rounds)
         return [getattr(cost, row.field) / base for cost, base in zip(rounds, bases, strict=True)]
 
     pairs = {row.title: (samples(RELEASE, row), samples(PRESENT, row)) for row in COMPARISONS}
     lines = [[title, *map(format_spread, pair), format_ratio(*pair)] for title, pair in pairs.items()]
-    return format_figures(["Cost", "0.2.0", "Now", "Times less"], lines)
+    return format_figures(["Cost", RELEASE, "Now", "Times less"], lines)
 
 
 def format_present_costs(costs: dict[str, list[Cost]]) -> str:

@@ -1,4 +1,4 @@
-"""Measures the workers and the alert stage of the Tocsin on the import path, which can be release 0.2.0.
+"""Measures the workers and the alert stage of the Tocsin on the import path, which can be an earlier release.
 
 Each command names a workload, and the reply is one `Cost`. The stage's producer is left out.
 """

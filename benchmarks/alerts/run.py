@@ -21,7 +21,7 @@ from benchmarks.alerts.job import JobRound, Phase, measure_job
 from benchmarks.alerts.state import StateRow, measure_state
 from benchmarks.support import command
 from benchmarks.support.results import RESULTS, require_folder, write_json
-from benchmarks.support.samples import format_ratio, format_spread
+from benchmarks.support.samples import format_spread
 from benchmarks.support.tables import format_figures
 from benchmarks.support.timing import processor
 
@@ -73,12 +73,11 @@ def format_rounds(rounds: Sequence[JobRound]) -> str:
         [
             label,
             format_spread(rates[phase]),
-            "" if phase == "plain" else format_ratio(rates[phase], rates["plain"]),
             format_spread([one.p50 for one in rounds if one.phase == phase]),
         ]
         for phase, label in PHASES.items()
     ]
-    return format_figures(["Job", "Backlog, events/s", "Relative", "p50, ms"], lines)
+    return format_figures(["Job", "Backlog, events/s", "p50, ms"], lines)
 
 
 def format_states(states: Sequence[StateRow]) -> str:

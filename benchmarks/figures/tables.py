@@ -167,7 +167,7 @@ def _under_updates(rows: Sequence[LatencyRow]) -> str:
         [_describe_phase(row), *map(format_rounded, (row.seconds, row.p50, row.p99)), row.step_kilobytes]
         for row in rows
     ]
-    return format_figures(["Phase", "Seconds", "p50, ms", "p99, ms", "A step, kB"], lines)
+    return format_figures(["Phase", "Seconds", "p50, ms", "p99, ms", "A batch, kB"], lines)
 
 
 def _describe_phase(row: LatencyRow) -> str:

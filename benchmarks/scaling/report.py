@@ -107,12 +107,12 @@ def format_costs(scaling: Scaling) -> str:
 
 
 def format_ceilings(scaling: Scaling) -> str:
-    """Return the extrapolated rates as a Markdown table, with the largest cost at each."""
+    """Return the extrapolated rates as a Markdown table, with the largest cost at each. An unknown rate has no row."""
     shards = scaling.find("micro-batch", has_shards=True)[0].layout.shards
     rows: dict[str, list[Ceiling | None]] = {
         f"Events/s, top {TOP}, `driver`": [event_ceiling(scaling, Layout(cores, "driver")) for cores in CORES],
         f"Events/s, top {TOP}, `tasks` or `auto`": [event_ceiling(scaling, Layout(cores)) for cores in CORES],
-        f"The same with {shards} shards": [
+        f"Events/s, top {TOP}, `tasks` or `auto`, {shards} shards": [
             event_ceiling(scaling, Layout(cores // shards, shards=shards)) for cores in CORES
         ],
         "Alerts/s": [_ceiling(scaling.nearest("alert", cores)) for cores in CORES],
@@ -120,7 +120,7 @@ def format_ceilings(scaling: Scaling) -> str:
         "Subscriptions/s, first load": [_ceiling(scaling.nearest("subscription of a first load", n)) for n in CORES],
         "Replacements/s": [_ceiling(scaling.nearest("replaced subscription", cores)) for cores in CORES],
     }
-    lines = [[name, *map(_format_ceiling, cells)] for name, cells in rows.items()]
+    lines = [[name, *map(_format_ceiling, filter(None, cells))] for name, cells in rows.items() if all(cells)]
     table = format_table(["Ceiling, **extrapolated**", *(f"{cores} cores" for cores in CORES)], lines)
     return f"{table}\nThe costs were measured on {scaling.machine}.\n"
 
@@ -148,9 +148,7 @@ def _largest_part(seconds: Seconds) -> int:
     return MERGES if seconds[MERGES] > seconds[_IN_TURN].sum() else max(_IN_TURN, key=seconds.__getitem__)
 
 
-def _format_ceiling(ceiling: Ceiling | None) -> str:
-    if ceiling is None:
-        return "cost too small to measure"
+def _format_ceiling(ceiling: Ceiling) -> str:
     rate, cause = ceiling
     return f"{format_rounded(float(f'{rate:.2g}'))} ({cause})"
 

@@ -5,8 +5,8 @@ every event matches. The broker, the job and the generator share the machine. Ev
 Latency runs from an event's publication to the arrival of its first notification.
 
 * First ``--replaced`` random subscriptions are replaced, as in a job that has run for a while.
-* For each of ``--updates``, that many subscriptions per second are replaced for ``--seconds``. The bytes of a step are
-  those of its manifest, segments and deletion files, without merges.
+* For each of ``--updates``, that many subscriptions per second are replaced for ``--seconds``. The bytes of a batch of
+  updates are those of its manifest, segments and deletion files, without merges.
 * Then ``--import-size`` new ones are published at once. The events count until these are indexed.
 * The present code repeats the import with ``subscriptions.max_wait_seconds`` set to ``--max-wait``.
 
@@ -173,7 +173,7 @@ def main(argv: Sequence[str] | None = None) -> None:
         rows += measure(options.release, options, options.updates, find_release(options.release))
     write_json(RESULTS / "update_latency.json", rows)
     header = ("Code", "Phase", "Seconds", "p50, ms", "p99, ms", "Longest, ms", "Median wait for the index, ms")
-    print(format_figures((*header, "A step, kB"), map(_format_row, rows), labels=2))
+    print(format_figures((*header, "A batch, kB"), map(_format_row, rows), labels=2))
 
 
 def _format_row(row: Row) -> list[str]:

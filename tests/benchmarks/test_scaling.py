@@ -9,7 +9,7 @@ import pytest
 from benchmarks.scaling import run
 from benchmarks.scaling.job import Layout
 from benchmarks.scaling.meter import ALERTS, PYTHON, Meter
-from benchmarks.scaling.report import Cost, Scaling, event_ceiling
+from benchmarks.scaling.report import Cost, Scaling, event_ceiling, format_ceilings
 from benchmarks.support.results import VARIABLE
 
 
@@ -28,6 +28,22 @@ def test_the_ceiling_is_the_rate_of_the_micro_batch_that_the_job_settles_on():
 def test_no_ceiling_exceeds_its_cores_or_rests_on_noise():
     assert event_ceiling(scaling_with(0.005, 1e-7), Layout(16)) == (pytest.approx(242_000, rel=0.01), "the cores")
     assert event_ceiling(scaling_with(0.005, 1e-8), Layout(16)) is None
+
+
+@pytest.mark.parametrize(("notification", "rows"), [(1e-6, 3), (1e-9, 1)])
+def test_a_mode_has_a_row_only_if_its_cost_is_measurable(notification, rows):
+    def cost(item, layout, seconds):
+        return Cost(item, layout, [seconds, 0, 0, 0, 0])
+
+    tasks, sharded = Layout(16), Layout(16, shards=4)
+    others = "alert", "new subscription", "replaced subscription", "subscription of a first load"
+    costs = [
+        *(cost("micro-batch", layout, 0.1) for layout in (Layout(4), tasks, sharded)),
+        *(cost("notification", layout, notification) for layout in (tasks, sharded)),
+        cost("notification", Layout(16, "driver"), 1e-6),
+        *(cost(item, tasks, 1e-5) for item in others),
+    ]
+    assert format_ceilings(Scaling("", costs)).count("| Events/s") == rows
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
