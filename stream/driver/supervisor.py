@@ -26,7 +26,7 @@ from tocsin.stream.queries.running_queries import RunningQueries
 from tocsin.stream.state.startup.preparation import StartupState
 
 
-@keep_old_calls(may_end_before="alerts")
+@keep_old_calls
 @dataclass(frozen=True, eq=False)
 class Supervisor:
     """The periodic checks of the job's main loop.

@@ -56,6 +56,10 @@ class BatchSize:
         """Start adapting a query that was started with `limit`."""
         self._query = query
 
+    def is_full(self, events: int) -> bool:
+        """Return whether a micro-batch of so many events has reached the limit."""
+        return 2 * events >= self.limit  # Spark rounds each partition's share of the limit, hence the half
+
     def observe(self, events: int, seconds: float, tasks: int = 1, is_shuffled: bool = False) -> None:
         """Set the next micro-batch's limit from the size and duration of this one. Call it from the batch function."""
         limit = self._fixed or next_limit(events, seconds, tasks, is_shuffled)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -20,8 +20,7 @@ from tocsin.stream.kafka.formats import spool
 from tocsin.stream.queries.batches import QueryBatches
 from tocsin.stream.queries.errors import root_cause
 from tocsin.stream.queries.kafka_source import read_whole_ranges
-from tocsin.stream.queries.parallelism.splitter import RangeSplitter
-from tocsin.stream.queries.pass_planner import PassPlanner
+from tocsin.stream.queries.tuner import Tuner
 from tocsin.stream.queries.worker_pass import Rows, run_passes
 from tocsin.stream.spark.connector import source_options
 from tocsin.stream.workers.matcher import MatchTask
@@ -29,7 +28,7 @@ from tocsin.stream.workers.matcher import MatchTask
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
 
-Planner = Callable[["DataFrame", MatchTask, Offsets, Finish | None, int], "DataFrame"]
+Planner = Callable[["DataFrame", MatchTask, Offsets, Finish | None, int | None], "DataFrame"]
 
 
 @dataclass(frozen=True, eq=False)
@@ -46,10 +45,10 @@ class MatchPasses:
         The parameters of its tasks.
     cleaner
         Empties the query's spool.
-    planner
-        Builds the query's plans.
-    splitter, pieces
-        What has split the frame, and its number of tasks. That is 0 only if no partition has more than one.
+    tuner
+        Has split the frame, and builds its plans.
+    pieces
+        The frame's number of tasks. It is None only if no partition has more than one.
     """
 
     query: QueryBatches
@@ -57,36 +56,35 @@ class MatchPasses:
     batch: int
     end: Offsets
     task: MatchTask
-    cleaner: spool.Cleaner = field(default_factory=spool.Cleaner)
-    planner: PassPlanner = field(default_factory=PassPlanner)
-    splitter: RangeSplitter = field(default_factory=RangeSplitter)
-    pieces: int = field(kw_only=True)
+    cleaner: spool.Cleaner
+    tuner: Tuner
+    pieces: int | None
 
     def each(self, finish: Finish) -> Iterator[Rows]:
         """Run passes whose tasks commit until none postpones the micro-batch, and yield the rows of each."""
-        return self._run(self.planner.plan_for_tasks, finish)
+        return self._run(self.tuner.planner.plan_for_tasks, finish)
 
     def last(self, finish: Finish | None = None) -> Rows:
         """Return the rows of the first pass that no task postpones, for the driver to commit."""
-        return deque(self._run(self.planner.plan_for_driver, finish), 1)[0]
+        return deque(self._run(self.tuner.planner.plan_for_driver, finish), 1)[0]
 
     def _run(self, planner: Planner, finish: Finish | None) -> Iterator[Rows]:
         plan = partial(self._plan, planner, finish)
         try:
             for results in run_passes(self.frame, self._reread, plan, self.query.progress, self.query.say):
-                if self.pieces:
+                if self.pieces is not None:
                     require_order(reports_of(results))
                 if finish is None:
                     self.cleaner.end_pass(results)
                 yield results
         except Exception as error:  # Py4J's and PySpark's errors have no common base class
-            if not self.pieces or isinstance(error, TocsinError):
+            if self.pieces is None or isinstance(error, TocsinError):
                 raise
             # Pieces need more readers, and perhaps a disk and a route between the executors. The job can do without.
             self.query.progress.sleep(0)  # raises if a stop has ended the pass
             self.query.say(f"warning: a split micro-batch has failed ({root_cause(error)}); repeating it whole")
-            self.splitter.pause()
-            yield from replace(self, frame=self._read_whole(), pieces=0)._run(planner, finish)
+            self.tuner.splitter.pause()
+            yield from replace(self, frame=self._read_whole(), pieces=None)._run(planner, finish)
             # Only now is splitting the likely cause. A loss to retention, for example, fails the whole pass too.
             self.query.say(
                 "warning: the whole micro-batch has succeeded, so none is split for an hour; if this recurs, set "

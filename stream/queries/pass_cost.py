@@ -24,12 +24,12 @@ class PassCost:
         self._event_seconds = 0.0
         self._read_seconds = deque[float](maxlen=READ_SAMPLES)
 
-    def observe(self, counts: Counts, partitions: int) -> None:
-        """Learn from a micro-batch that had records in so many partitions."""
+    def observe(self, counts: Counts, read_seconds: float, partitions: int) -> None:
+        """Learn from a micro-batch whose tasks waited so long for the records of so many partitions."""
         if counts.records:
             self._event_seconds = (counts.decode_ns + counts.match_ns + counts.encode_ns) / counts.records / 1e9
         if 0 < counts.records <= SMALL_EVENTS:  # in others, the wait depends on the bytes
-            self._read_seconds.append(counts.read_ns / max(partitions, 1) / 1e9)
+            self._read_seconds.append(read_seconds / max(partitions, 1))
 
     def fits_one_task(self, events: int, partitions: int, cores: int) -> bool:
         """Return whether reading the partitions and matching their events in turn is faster than in parallel."""

@@ -14,6 +14,7 @@ from tocsin.stream.commit.task_rows import Batches, Finish, WorkerFunction
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.batch_time import BatchTime
 from tocsin.stream.kafka.formats.packed_rows import packed
+from tocsin.stream.queries.parallelism.load import BatchLoad
 from tocsin.stream.queries.pass_cost import SMALL_EVENTS, PassCost
 from tocsin.stream.queries.shard_pass import match_shards, position_in
 from tocsin.stream.queries.worker_pass import map_partitions
@@ -47,42 +48,42 @@ _arguments_decoder = msgspec.json.Decoder(PassArguments)
 class PassPlanner:
     """The planner of one query. In both kinds of plan, ``finish`` wraps the last function of each task.
 
-    ``pieces`` is the frame's number of tasks if a partition may have several, and otherwise 0.
+    ``pieces`` is the frame's number of tasks if a partition may have several, and otherwise None.
     """
 
     def __init__(self) -> None:
         self._cost = PassCost()
+        self._cores = 1
         self._maps: dict[Finish | None, ReusableMap] = {}
 
     def plan_for_driver(
-        self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None, pieces: int
+        self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None, pieces: int | None
     ) -> DataFrame:
         """Return a plan whose output the driver commits. Use few distinct values of ``finish``: each is registered."""
         if task.shards > 1:
             return self.plan_for_tasks(frame, task, end, finish, pieces)
-        events, partitions = distance(task.committed, end), _count_partitions(task.committed, end)
-        _choose_code_generation(frame, events)
-        if pieces:  # never coalesced, which could reorder them
+        events, partitions = distance(task.committed, end), len(range_sizes(task.committed, end))
+        set_code_generation(frame, events > SMALL_EVENTS)
+        if pieces is not None:  # never coalesced, which could reorder them
             task = msgspec.structs.replace(task, spool=task.spool.for_pieces(len(end), pieces))
             return map_partitions(frame, _task_function(task, finish))
         # With several topics, a task takes the topic from the first record of each Arrow batch.
         if partitions > 1 and not _has_several_topics(task):
-            cores = frame.sparkSession.sparkContext.defaultParallelism
-            frame = frame.coalesce(1) if self._cost.fits_one_task(events, partitions, cores) else frame
+            frame = frame.coalesce(1) if self._cost.fits_one_task(events, partitions, self._cores) else frame
         if finish not in self._maps:
             self._maps[finish] = reusable_map(partial(_match_pass, task, finish), rows.SPARK_SCHEMA)
         return self._maps[finish].apply(frame, msgspec.json.encode(PassArguments.of(task)).decode())
 
     def plan_for_tasks(
-        self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None, pieces: int
+        self, frame: DataFrame, task: MatchTask, end: Offsets, finish: Finish | None, pieces: int | None
     ) -> DataFrame:
         """Return a plan whose last stage has a task for each partition, so that it can commit."""
         if task.shards > 1:
             return match_shards(
                 frame, task, len(end), sorted(end) if _has_several_topics(task) else None, finish, packed
             )
-        _choose_code_generation(frame, distance(task.committed, end))
-        if not pieces:
+        set_code_generation(frame, distance(task.committed, end) > SMALL_EVENTS)
+        if pieces is None:
             return map_partitions(frame, _task_function(task, finish))
         assert finish is not None
         match = partial(piece_rows.match_piece, SourceTopics.of(task.topic), _match_function(task))
@@ -93,18 +94,10 @@ class PassPlanner:
         ordered = gathered.sortWithinPartitions(*piece_rows.ORDER)
         return map_partitions(ordered, packed(partial(finish, piece_rows.join_pieces)))
 
-    def observe(self, counts: rows.Counts, start: Offsets, end: Offsets) -> None:
+    def observe(self, load: BatchLoad) -> None:
         """Learn from the tasks of a micro-batch."""
-        self._cost.observe(counts, _count_partitions(start, end))
-
-
-def count_tasks(start: Offsets, end: Offsets, shards: int) -> int:
-    """Return the number of tasks with input in a pass over a large micro-batch. Shards add a task that merges."""
-    return _count_partitions(start, end) * (shards + 1 if shards > 1 else 1)
-
-
-def _choose_code_generation(frame: DataFrame, events: int) -> None:
-    set_code_generation(frame, events > SMALL_EVENTS)
+        self._cost.observe(load.counts, sum(task.reading for task in load.tasks), len(load.sizes))
+        self._cores = load.cores
 
 
 def _match_pass(first: MatchTask, finish: Finish | None, arguments: str, batches: Batches) -> Batches:
@@ -127,7 +120,3 @@ def _match_function(task: MatchTask) -> WorkerFunction:
 
 def _has_several_topics(task: MatchTask) -> bool:
     return len(SourceTopics.of(task.topic).names) > 1
-
-
-def _count_partitions(start: Offsets, end: Offsets) -> int:
-    return len(range_sizes(start, end))

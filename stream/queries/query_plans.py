@@ -35,6 +35,7 @@ from tocsin.stream.queries.recent_records import RecentRecords
 from tocsin.stream.queries.reread import Rereader
 from tocsin.stream.queries.subscription_query import SubscriptionBatches
 from tocsin.stream.queries.task_commits import TaskCommits
+from tocsin.stream.queries.tuner import Tuner
 from tocsin.stream.queries.wait_limit import WaitLimit
 from tocsin.stream.state.startup.config_checks import event_decoding, notification_encoding, subscription_decoding
 from tocsin.stream.state.startup.positions import discard_event_checkpoint
@@ -92,7 +93,7 @@ class QueryPlan:
     splitter: RangeSplitter | None = None
 
 
-@keep_old_calls(may_end_before="counts")
+@keep_old_calls
 @dataclass(frozen=True, eq=False)
 class QueryPlans:
     """Builds the plans of the two queries.
@@ -210,6 +211,7 @@ class QueryPlans:
             keeps_unmatched=self.settings.topics.unmatched is not None,
             report_seconds=stall_seconds / REPORTS_PER_STALL,
         )
+        tuner = Tuner(SourceTopics.of(topic), size, self.say, tasks_commit=tasks is not None)
         batches = EventBatches(
             checkpoint=checkpoint,
             reread=Rereader(self.settings, topic, checkpoint),
@@ -219,20 +221,19 @@ class QueryPlans:
             say=self.say,
             task=task,
             tasks=tasks,
-            size=size,
             counts=self.counts,
             versions=self._index_versions(checkpoint),
             alerts=self.alerts,
             findings=FindingLog(self.settings, self.say),
             retention=RetentionLog(self.say),
-            splitter=RangeSplitter(needs_shuffle=tasks is not None),
+            tuner=tuner,
         )
         prepared.events_output.topics.destinations.sleep = prepared.progress.sleep  # which a stop interrupts
         self.alerts.on_tick = batches.end_idle_round
         plan = self._plan(topic, prepared.events_start, size.limit, checkpoint, batches, EVENTS_PAUSE_MS)
         # Larger Arrow batches cost the JVM more for each event. With shards, they also carry the matches.
         arrow_records = EVENTS_PER_BLOCK if job.shards == 1 else None
-        return replace(plan, size=size, arrow_records=arrow_records, splitter=batches.splitter if job.splits else None)
+        return replace(plan, size=size, arrow_records=arrow_records, splitter=tuner.splitter if job.splits else None)
 
     def spool_folder(self, name: str) -> str:
         """Return a query's spool folder. Each query has its own, because it empties it before every pass.

@@ -48,7 +48,7 @@ Indexing = Callable[[indexer.IndexTask, IndexingWatch], Rows | None]
 """Returns the rows of `indexer.index_records` for some records, or None if it cannot index them."""
 
 
-@keep_old_calls(may_end_before="state")
+@keep_old_calls
 @dataclass(frozen=True, eq=False)
 class SubscriptionBatches(QueryBatches):
     """Handles the micro-batches of the subscriptions topic, in order.

@@ -29,6 +29,7 @@ from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.formats.spool import inline_share
 from tocsin.stream.queries.match_passes import MatchPasses
+from tocsin.stream.queries.worker_pass import Rows
 
 SMALL_BYTES = 4_000_000
 """The driver writes this much output in about the time that a task needs to start its producer."""
@@ -45,8 +46,6 @@ HEAD_START_PASSES = 4
 Spark keeps the result of the attempt that ends first, which is the fenced one, and kills the copy. Without a head start
 that would repeat in every pass.
 """
-
-Rows = list[pa.RecordBatch]
 
 _outcome_decoder = msgspec.msgpack.Decoder(Outcome)
 
@@ -93,12 +92,12 @@ class TaskCommits:
         self._limit = partial(limit_output, self._inline_bytes)
         self.event_bytes = INITIAL_EVENT_BYTES
 
-    def driver_limit(self, end: Offsets, pieces: int = 0) -> Finish | None:
+    def driver_limit(self, end: Offsets, pieces: int | None = None) -> Finish | None:
         """Return the limit on each task's output if the driver should try to commit this micro-batch, or None."""
-        share = min(self._inline_bytes, inline_share(self._settings.job.spool_bytes, pieces))
+        share = min(self._inline_bytes, inline_share(self._settings.job.spool_bytes, pieces or 1))
         if self._events(end) * self.event_bytes >= share / 2:
             return None
-        return partial(limit_output, share) if pieces else self._limit
+        return self._limit if pieces is None else partial(limit_output, share)
 
     def is_within_limit(self, results: Rows, end: Offsets) -> bool:
         """Return whether a pass with the `driver_limit` has returned all its output, and learn from its size."""

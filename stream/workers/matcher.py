@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from functools import cache, partial
 from itertools import pairwise
 from time import perf_counter_ns
+from typing import NamedTuple
 
 import msgspec
 import numpy as np
@@ -93,7 +94,7 @@ def run_batches(run: MatchRun, batches: Iterator[pa.RecordBatch]) -> Iterator[pa
     """Match the uncommitted events and yield the rows that ``run`` produces for them."""
     with receiving(run.task.index, run.task.version, run.task.manifest, run.shard):
         snapshot = index_reader(run.task.index, run.task.engine).at(run.task.version, run.shard)
-    for batch in _time_reads(batches, run.counts):
+    for batch in batches:
         pending = _not_committed(run.task, batch)
         millis = pending.column("millis").to_numpy()
         run.millis.append(millis[(millis >= 0) & (millis <= LAST_MILLIS)])  # others would distort the latency
@@ -195,12 +196,14 @@ class MatchRun:
             yield rows.boundary_row(dict(zip(partitions[last].tolist(), (offsets[last] + 1).tolist(), strict=True)))
 
 
-def _time_reads(batches: Iterator[pa.RecordBatch], counts: rows.Counts) -> Iterator[pa.RecordBatch]:
-    started = perf_counter_ns()
-    for batch in batches:
-        counts.read_ns += perf_counter_ns() - started
-        yield batch
-        started = perf_counter_ns()
+class _MatchedPart(NamedTuple):
+    """The records that one call has matched, their decoded events, and the matches of events and tombstones."""
+
+    records: pa.RecordBatch
+    decoded: EventBatch
+    result: BlockResult
+    events: MatchedBlock
+    tombstones: MatchedBlock | None
 
 
 def _not_committed(task: MatchTask, batch: pa.RecordBatch) -> pa.RecordBatch:
@@ -235,15 +238,6 @@ def answer_silently(snapshot: Snapshot, task: MatchTask, records: pa.RecordBatch
     return Answered(records, decoded.rows, match_block(snapshot, decoded.block, task.matches_at_once))
 
 
-def _ratify(run: MatchRun, answered: Answered, block: EventBlock) -> None:
-    """Check a block's results, and some probes. These take the top-k limit of the events if the job has none."""
-    task, snapshot = run.task, answered.result.snapshot
-    ratifier().check(task, run.shard, answered, run.counts, run.findings)
-    if not task.top and (top := block.top_range[1]):
-        task = msgspec.structs.replace(task, top=int(top))
-    prober().check(task, snapshot, partial(answer_silently, snapshot), run.counts, run.findings)
-
-
 def _match_slices(run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
     """Decode and match a batch, one block at a time."""
     split = event_format(run.task.decoding, run.task.topic).split_block
@@ -262,46 +256,75 @@ def _match_parts(
     run: MatchRun, snapshot: Snapshot, batch: pa.RecordBatch, decoded: EventBatch, tombstones: EventBatch | None
 ) -> Iterator[pa.RecordBatch]:
     """Match a decoded block in parts, halving their size for the rest of the task if there are too many matches."""
-    start, counts, plain, alerting = 0, run.counts, snapshot.without_policies, snapshot.with_policies
+    start = 0
     while start < batch.num_rows:
-        stop = min(start + run.events_at_once, batch.num_rows)
-        if alerting is not None:
-            stop = start + records_that_fit(batch.slice(start, stop - start))
-        started = perf_counter_ns()
-        part, records, deletions = decoded.part(start, stop), batch.slice(start, stop - start), None
+        records = batch.slice(start, run.events_at_once)
+        if snapshot.with_policies is not None:
+            records = records.slice(0, records_that_fit(records))
         try:
-            result = match_block(snapshot, part.block, run.task.matches_at_once)
-            if tombstones is not None:
-                own = tombstones.part(start, stop)
-                deletions = _matched(
-                    plain, match_tombstones(plain, own.block, run.task.matches_at_once), own, records, start
-                )
+            part = _match_part(run, snapshot, records, start, decoded, tombstones)
         except TooManyMatches:
-            run.events_at_once = (stop - start) // 2
-            counts.match_ns += perf_counter_ns() - started
+            run.events_at_once = records.num_rows // 2
             continue
-        if snapshot.segments:
-            observer(run.task.index, run.shard).see(part.block)
-        matched = perf_counter_ns()
-        block = _matched(plain, result.found, part, records, start)
-        yield from run.answer_all(block, deletions)
-        if run.task.counts_unmatched:
-            yield from _leave_unmatched(run, block, deletions, result)
-        if alerting is not None and result.for_policies is not None:
-            run.message = run.message or MessageWriter(run.task, alerting, run.shard)
-            run.message.add(records, part.rows - start, block, result.for_policies)
-        counts.records += stop - start
-        counts.match_ns += matched - started
-        counts.encode_ns += perf_counter_ns() - matched
+        yield from _answer_part(run, part)
         if run.task.ratify:
-            if deletions is not None and ratifier().random.randrange(stop - start) < len(deletions.rows):
-                answered = Answered(records, deletions.rows, BlockResult(snapshot, deletions.found, None))
-            else:
-                answered = Answered(records, block.rows, result, part.find_wrong_body)
-            _ratify(run, answered, part.block)
+            _ratify_part(run, part)
         run.progress.advance()
         yield from run.marks(records)
-        start = stop
+        start += records.num_rows
+
+
+def _match_part(
+    run: MatchRun,
+    snapshot: Snapshot,
+    records: pa.RecordBatch,
+    start: int,
+    decoded: EventBatch,
+    tombstones: EventBatch | None,
+) -> _MatchedPart:
+    """Match the ``records`` of a decoded block that begin at the row ``start``; raises like `match_block`."""
+    started = perf_counter_ns()
+    stop, plain = start + records.num_rows, snapshot.without_policies
+    try:
+        part = decoded.part(start, stop)
+        result = match_block(snapshot, part.block, run.task.matches_at_once)
+        deletions = None
+        if tombstones is not None:
+            own = tombstones.part(start, stop)
+            found = match_tombstones(plain, own.block, run.task.matches_at_once)
+            deletions = _matched(plain, found, own, records, start)
+        if snapshot.segments:
+            observer(run.task.index, run.shard).see(part.block)
+        return _MatchedPart(records, part, result, _matched(plain, result.found, part, records, start), deletions)
+    finally:
+        run.counts.match_ns += perf_counter_ns() - started
+
+
+def _answer_part(run: MatchRun, part: _MatchedPart) -> Iterator[pa.RecordBatch]:
+    """Yield a part's output, and add its matches of alert policies to the open message."""
+    started = perf_counter_ns()
+    yield from run.answer_all(part.events, part.tombstones)
+    if run.task.counts_unmatched:
+        yield from _leave_unmatched(run, part)
+    alerting = part.result.snapshot.with_policies
+    if alerting is not None and part.result.for_policies is not None:
+        run.message = run.message or MessageWriter(run.task, alerting, run.shard)
+        run.message.add(part.records, part.events.rows, part.events, part.result.for_policies)
+    run.counts.records += part.records.num_rows
+    run.counts.encode_ns += perf_counter_ns() - started
+
+
+def _ratify_part(run: MatchRun, part: _MatchedPart) -> None:
+    """Check a part's events or tombstones, and some probes. These take the events' top-k limit if the job has none."""
+    task, snapshot, tombstones = run.task, part.result.snapshot, part.tombstones
+    if tombstones is not None and ratifier().random.randrange(part.records.num_rows) < len(tombstones.rows):
+        answered = Answered(part.records, tombstones.rows, BlockResult(snapshot, tombstones.found, None))
+    else:
+        answered = Answered(part.records, part.events.rows, part.result, part.decoded.find_wrong_body)
+    ratifier().check(task, run.shard, answered, run.counts, run.findings)
+    if not task.top and (top := part.decoded.block.top_range[1]):
+        task = msgspec.structs.replace(task, top=int(top))
+    prober().check(task, snapshot, partial(answer_silently, snapshot), run.counts, run.findings)
 
 
 def _matched(
@@ -324,18 +347,16 @@ def _interleave(events: MatchedBlock, tombstones: MatchedBlock) -> MatchedBlock:
     )
 
 
-def _leave_unmatched(
-    run: MatchRun, events: MatchedBlock, tombstones: MatchedBlock | None, result: BlockResult
-) -> Iterator[pa.RecordBatch]:
+def _leave_unmatched(run: MatchRun, part: _MatchedPart) -> Iterator[pa.RecordBatch]:
     """Find the valid records that matched nothing, as `reference.routing.Router` defines them."""
-    assert events.source is not None
-    is_left, is_alerted = np.zeros((2, events.source.num_rows), np.bool_)
+    records, _, result, events, tombstones = part
+    is_left, is_alerted = np.zeros((2, records.num_rows), np.bool_)
     for block in (events,) if tombstones is None else (events, tombstones):
         is_left[block.rows] = True
         is_left[block.rows[block.found.event]] = False
     if result.for_policies is not None and run.task.emit != "forward":
         is_alerted[events.rows[result.for_policies.found.event]] = True
-    return run.leave_unmatched(events.source, np.flatnonzero(is_left & ~is_alerted), np.flatnonzero(is_alerted))
+    return run.leave_unmatched(records, np.flatnonzero(is_left & ~is_alerted), np.flatnonzero(is_alerted))
 
 
 keep_names(__name__, "EncodedEvent", "event_parts")

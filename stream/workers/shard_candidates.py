@@ -86,11 +86,11 @@ def shard_candidates(task: MatchTask, shard: Shard, batches: Iterator[pa.RecordB
     try:
         yield from run_batches(run, batches)
     except TocsinError as error:
-        yield from map(_eventless, rows.error_rows(error, batches))
+        yield from map(to_eventless, rows.error_rows(error, batches))
     else:
         run.finish()
-        yield from map(_eventless, rows.summary(run.counts, run.millis, run.findings))
-        yield from map(_eventless, rows.tally_rows(run.tally))
+        yield from map(to_eventless, rows.summary(run.counts, run.millis, run.findings))
+        yield from map(to_eventless, rows.tally_rows(run.tally))
 
 
 @dataclass
@@ -168,7 +168,8 @@ def _dead_letters(letters: list[DeadLetter]) -> pa.RecordBatch:
     return _to_shuffle_rows(rows.dead_letter_rows(letters), places, offsets)
 
 
-def _eventless(batch: pa.RecordBatch) -> pa.RecordBatch:
+def to_eventless(batch: pa.RecordBatch) -> pa.RecordBatch:
+    """Convert rows that belong to no event to the shuffle schema. They sort last."""
     count = batch.num_rows
     return _to_shuffle_rows(batch, np.zeros(count, np.int32), np.full(count, LAST, np.int64))
 

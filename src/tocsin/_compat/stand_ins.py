@@ -7,9 +7,11 @@ from contextlib import AbstractContextManager, nullcontext
 from types import SimpleNamespace
 from typing import Any
 
+from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.kafka.formats.batch_time import BatchTime
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.index_versions import FullWait, IndexVersions, LocalPins
+from tocsin.stream.queries.tuner import Tuner
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.store import StateStore
@@ -62,7 +64,9 @@ def _state_in_memory(output: Any, writer: Any) -> SubscriptionState:
 def _for_event_batches(given: Arguments) -> Arguments:
     logs = dict.fromkeys(("counts", "findings", "retention"), _NoLog())
     versions = given.get("versions") or _local_versions(given)
-    return {"size": BatchSize(), "versions": versions, "alerts": _NoAlerts(), "tasks": None, **logs}
+    topics = SourceTopics.of(str(getattr(given["task"], "topic", "")))
+    tuner = Tuner(topics, given.get("size") or BatchSize(), given["say"], tasks_commit=given.get("tasks") is not None)
+    return {"tuner": tuner, "versions": versions, "alerts": _NoAlerts(), "tasks": None, **logs}
 
 
 def _local_versions(given: Arguments) -> IndexVersions:

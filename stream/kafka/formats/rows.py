@@ -112,7 +112,6 @@ class Counts(msgspec.Struct):
     ratification_ns: int = 0
     ratification_probes: int = 0
     unmatched: int = 0
-    read_ns: int = 0
     index_ns: int = 0
     slow_events: int = 0
 

@@ -7,9 +7,8 @@ from statistics import median
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.base.common.wording import LogFunction, format_count
 from tocsin.stream.commit.task_report import TaskReport
+from tocsin.stream.queries.advice import Advice
 from tocsin.stream.queries.parallelism.load import BatchLoad
-
-BATCHES_IN_A_ROW = 5
 
 OUTLIER = 2.0
 """An executor is slow, or a partition hot, at this many times the median of the others."""
@@ -20,23 +19,21 @@ _NOT_SPLIT = (
 )
 
 
-class IdleAdvice:
+class IdleAdvice(Advice):
     """Watches the micro-batches of events, in every commit mode."""
 
+    batches_in_a_row = 5
+
     def __init__(self, topics: SourceTopics, log: LogFunction) -> None:
+        super().__init__(log)
         self._topics = topics
-        self._log = log
         self._tasks = 0
-        self._in_a_row = 0
-        self._is_given = False
 
     def observe(self, load: BatchLoad, may_split: bool) -> None:
         """Record a micro-batch. While splitting still adds tasks, the job may help itself."""
         is_settled = len(load.tasks) < 1.5 * self._tasks
         self._tasks = len(load.tasks)
-        self._in_a_row = self._in_a_row + 1 if is_settled and _waits_for_few_tasks(load) else 0
-        if self._in_a_row >= BATCHES_IN_A_ROW and not self._is_given:
-            self._is_given = True
+        if self._becomes_due(is_settled and _waits_for_few_tasks(load)):
             share = load.busy_seconds / load.seconds
             advice = self._explain(load) + ("" if may_split else _NOT_SPLIT)
             self._log(f"this backlog keeps {share:.0%} of {load.cores} cores busy, because {advice}")

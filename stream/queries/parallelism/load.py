@@ -1,4 +1,4 @@
-"""How a micro-batch of events has used the job's cores."""
+"""The summary of a micro-batch of events: its work, and how that has used the job's cores."""
 
 from __future__ import annotations
 
@@ -17,22 +17,43 @@ class BatchLoad:
     ----------
     sizes
         The number of offsets in each partition that had any, by slot.
-    tasks
-        The reports of the tasks that matched them.
+    tasks, counts
+        The reports of the tasks that matched them, and the sum of their counts.
+    pieces, shards
+        The number of pieces, or None if it was not split, and the number of shards.
     writing
         The seconds that each partition's task produced records, without its waits. Empty if the driver committed.
-    seconds, cores
-        The time of matching and committing, and the number of tasks that can run at once.
+    seconds, commit_seconds
+        The time of matching and committing, and that of committing alone.
+    event_bytes
+        The expected output of an event if tasks may commit it, and otherwise 0.
+    cores
+        The number of tasks that can run at once.
     is_backlog
         Whether the micro-batch was full, and the brokers took its output in time.
     """
 
     sizes: Offsets
     tasks: list[TaskReport]
+    counts: Counts
+    pieces: int | None
+    shards: int
     writing: dict[int, float]
     seconds: float
+    commit_seconds: float
+    event_bytes: float
     cores: int
     is_backlog: bool
+
+    @property
+    def task_count(self) -> int:
+        """The number of tasks with input in a pass, if the micro-batch is large. Shards add a task that merges."""
+        return self.pieces or len(self.sizes) * (self.shards + 1 if self.shards > 1 else 1)
+
+    @property
+    def is_shuffled(self) -> bool:
+        """Whether pieces were shuffled to tasks that commit."""
+        return self.pieces is not None and bool(self.writing)
 
     @property
     def matching(self) -> float:
@@ -51,11 +72,11 @@ class BatchLoad:
         return excess / sum(task.records for task in self.tasks) if excess > 0 else 0.0
 
 
-def estimate_shard_reports(counts: Counts, sizes: Offsets, shards: int) -> list[TaskReport]:
-    """Divide the times of the shards' tasks, which report only their counts, by the sizes of their partitions."""
-    scale = 1e9 * shards * sum(sizes.values())
-    reading = counts.read_ns / scale
-    matching = (counts.decode_ns + counts.match_ns + counts.encode_ns) / scale
+def estimate_shard_reports(reports: list[TaskReport], counts: Counts, sizes: Offsets, shards: int) -> list[TaskReport]:
+    """Divide the times of both stages of sharded matching by the sizes of the partitions."""
+    events = shards * sum(sizes.values())
+    reading = sum(report.reading for report in reports) / events
+    matching = (counts.decode_ns + counts.match_ns + counts.encode_ns) / 1e9 / events
     return shards * [
         TaskReport(slot=slot, records=size, reading=size * reading, matching=size * matching)
         for slot, size in sizes.items()

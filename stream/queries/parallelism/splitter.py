@@ -67,22 +67,19 @@ class RangeSplitter:
             self._heap_bytes = partial(heap_bytes, spark)
             self._poll_records = int(options.get("kafka.max.poll.records", POLL_RECORDS))
 
-    def count_pieces(self, frame: DataFrame, sizes: Offsets) -> int:
-        """Return the number of tasks of a frame with these ranges, or 0 if no partition has more than one.
+    def count_pieces(self, frame: DataFrame, sizes: Offsets) -> int | None:
+        """Return the number of tasks of a frame with these ranges, or None if no partition has more than one.
 
-        A wrong 0 would lose events, so both the frame and the sizes must agree on it.
+        A wrong None would lose events, so both the frame and the sizes must agree on it.
         """
         assert self.piece_size is not None
         pieces = max(frame.rdd.getNumPartitions(), count_pieces(sizes.values(), self.piece_size))
-        return pieces if pieces > len(sizes) else 0
+        return pieces if pieces > len(sizes) else None
 
-    def observe(self, load: BatchLoad, limit: int, event_bytes: float) -> None:
-        """Prepare the next micro-batch, of up to ``limit`` events. Call this from the handler, after the last pass.
-
-        ``event_bytes`` is the expected output of an event if tasks may commit it, and otherwise 0.
-        """
+    def observe(self, load: BatchLoad, limit: int) -> None:
+        """Prepare the next micro-batch, of up to ``limit`` events."""
         if self._query is not None:
-            size = self._choose(load, limit, event_bytes)
+            size = self._choose(load, limit)
             if size != self.piece_size and set_piece_size(self._query, size):
                 self.piece_size = size
 
@@ -90,7 +87,7 @@ class RangeSplitter:
         """Split nothing for some time, from the next micro-batch on."""
         self._paused_until = max(self._paused_until, time.monotonic() + seconds)
 
-    def _choose(self, load: BatchLoad, limit: int, event_bytes: float) -> int | None:
+    def _choose(self, load: BatchLoad, limit: int) -> int | None:
         self._record_bytes = max(1.0, SIZE_MEMORY * self._record_bytes, *(task.record_bytes for task in load.tasks))
         # An executor's first read loads the Kafka client and connects it, which says nothing about the brokers.
         warm = replace(load, tasks=[task for task in load.tasks if (task.host, task.daemon) in self._warm_executors])
@@ -100,7 +97,7 @@ class RangeSplitter:
         if warm.excess_reading:
             self.pause(min(PAUSE_FACTOR * warm.excess_reading, MAX_PAUSE_SECONDS))
             return None
-        if time.monotonic() < self._paused_until or limit * event_bytes > MAX_SHUFFLE_BYTES * load.cores:
+        if time.monotonic() < self._paused_until or limit * load.event_bytes > MAX_SHUFFLE_BYTES * load.cores:
             return None
         most_pieces = int(self._heap_bytes() / (HEAP_PER_POLL * self._poll_records * self._record_bytes))
         return choose_piece_size(load, limit, self._needs_shuffle, most_pieces)

@@ -46,7 +46,7 @@ from tocsin.stream.state.store import StateStore
 from tocsin.stream.state.subscription_state import SubscriptionState
 
 
-@keep_old_calls(may_end_before="state")
+@keep_old_calls
 @dataclass(frozen=True, eq=False)
 class StartupState:
     """The validated state that the queries start from.

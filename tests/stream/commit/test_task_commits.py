@@ -159,7 +159,7 @@ def test_a_wait_for_the_brokers_is_no_work_of_the_cores(job, at):
 
 def test_the_limit_of_auto_counts_pieces(job):
     commits = job.start("auto").commits
-    assert [commits.driver_limit(END, pieces).args for pieces in (0, 16, 64)] == [(8e6,), (8e6,), (2e6,)]
+    assert [commits.driver_limit(END, pieces).args for pieces in (None, 16, 64)] == [(8e6,), (8e6,), (2e6,)]
 
 
 @pytest.mark.parametrize("shards", [1, 2])

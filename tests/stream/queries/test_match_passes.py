@@ -4,8 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.commit.progress import IndexProgress
+from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.match_passes import MatchPasses
+from tocsin.stream.queries.tuner import Tuner
 
 
 def run(log, whole_fails):
@@ -19,7 +22,8 @@ def run(log, whole_fails):
             return SimpleNamespace(toArrow=lambda: SimpleNamespace(to_batches=list))
 
     query = SimpleNamespace(progress=IndexProgress(0, {}), say=log.append)
-    return list(Passes(query, None, 0, {}, None, pieces=2).each(print))
+    tuner = Tuner(SourceTopics.of("events"), BatchSize(), log.append, tasks_commit=True)
+    return list(Passes(query, None, 0, {}, None, None, tuner, pieces=2).each(print))
 
 
 def test_a_loss_to_retention_gets_no_advice_on_splitting():

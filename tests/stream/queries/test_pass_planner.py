@@ -1,5 +1,7 @@
 """A small micro-batch is one task, and every plan gives the same rows."""
 
+from types import SimpleNamespace
+
 import msgspec
 import pyarrow as pa
 import pytest
@@ -13,7 +15,7 @@ from tocsin.stream.kafka.client_config import spark_options
 from tocsin.stream.kafka.formats import packed_rows, rows, spool
 from tocsin.stream.kafka.formats.rows import Counts
 from tocsin.stream.kafka.topics import ensure_topics
-from tocsin.stream.queries.commit_advice import CommitAdvice
+from tocsin.stream.queries.advice import CommitAdvice
 from tocsin.stream.queries.pass_cost import PassCost
 from tocsin.stream.queries.pass_planner import PassPlanner
 from tocsin.stream.queries.query_plans import QueryPlan
@@ -55,11 +57,11 @@ def test_later_passes_of_a_planner_get_their_own_arguments(spark, task, monkeypa
     frame = spark.newSession().createDataFrame(pa.Table.from_batches(PARTITIONS)).repartitionById(3, "partition")
     planner, tasks = PassPlanner(), []
     for one in (msgspec.structs.replace(task, version=1), msgspec.structs.replace(task, committed={1: 30})):
-        plan = planner.plan_for_driver(frame, one, END, None, 0)
+        plan = planner.plan_for_driver(frame, one, END, None, None)
         found = list(packed_rows.unpack(plan.toArrow().to_batches()))
         assert sorted(output(found), key=repr) == sorted(run_apart(one), key=repr)
         tasks.append(len(rows.values_of(found, rows.COUNTS)))
-        planner.observe(Counts(200), {}, END)
+        planner.observe(SimpleNamespace(counts=Counts(200), tasks=[], sizes=END, cores=2))
     assert tasks == [3, 1]
     assert (planner._maps[None]._call is not None) == has_hook
 
@@ -84,8 +86,8 @@ def test_the_settings_of_a_query_stay_in_that_query(spark, broker, tmp_path):
 
 def cost_after(event_ms, read_ms, events=200, partitions=4):
     cost = PassCost()
-    counts = Counts(events, match_ns=round(events * event_ms * 1e6), read_ns=round(partitions * read_ms * 1e6))
-    cost.observe(counts, partitions)
+    counts = Counts(events, match_ns=round(events * event_ms * 1e6))
+    cost.observe(counts, partitions * read_ms / 1000, partitions)
     return cost
 
 
@@ -108,14 +110,14 @@ def test_one_task_is_chosen_by_the_expected_time(event_ms, read_ms, events, part
 def test_unknown_times_and_micro_batches_of_markers_choose_no_single_task():
     unknown, costly = PassCost(), cost_after(50, 4)
     for cost in (unknown, costly):
-        cost.observe(Counts(), 4)
+        cost.observe(Counts(), 0.0, 4)
         assert not cost.fits_one_task(8, 4, 2)
 
 
 def test_one_slow_read_changes_nothing_but_lasting_ones_do():
     cost, choices = cost_after(0.05, 4), []
     for _ in range(8):
-        cost.observe(Counts(200, read_ns=400_000_000), 4)
+        cost.observe(Counts(200), 0.4, 4)
         choices.append(cost.fits_one_task(200, 4, 2))
     assert choices == [True] * 7 + [False]
 

@@ -120,7 +120,7 @@ class Run:
             None, None, self.output, IndexProgress(0, {}), None, self.log.append, None, None, 0.0, self.commits
         )
         return replace(query, alerts=alerts or query.alerts)._match_and_commit(
-            Passes(query, None, 0, self.end, None, pieces=0)
+            Passes(query, None, 0, self.end, None, query.cleaner, query.tuner, pieces=None)
         )
 
     def batch_through_callback(self):

@@ -27,7 +27,8 @@ def load_of(sizes, cores=16, piece_size=None, event_us=60, reading=0.0, other_se
         tasks += pieces * [TaskReport(f"host{slot % 4}", slot, 0, 0, records, reading, records * event_us / 1e6)]
     times = [task.matching for task in tasks]
     seconds = max(*times, sum(times) / cores) + reading + other_seconds
-    return replace(BatchLoad(dict(enumerate(sizes)), tasks, {}, seconds, cores, True), **changes)
+    load = BatchLoad(dict(enumerate(sizes)), tasks, Counts(), None, 1, {}, seconds, 0.0, 0, cores, True)
+    return replace(load, **changes)
 
 
 def tasks_over_time(sizes, cores, needs_shuffle=False, **times):
@@ -78,11 +79,11 @@ def clock(monkeypatch):
     return clock
 
 
-def splits_after(splitter, event_bytes=0, record_bytes=300, heap=2**30, sizes=(30_000,), **changes):
+def splits_after(splitter, record_bytes=300, heap=2**30, sizes=(30_000,), **changes):
     splitter._heap_bytes = lambda: heap
     load = load_of(sizes, **changes)
     load.tasks[0].record_bytes = record_bytes
-    return splitter._choose(load, 30_000, event_bytes) is not None
+    return splitter._choose(load, 30_000) is not None
 
 
 def test_the_polls_of_the_pieces_must_fit_the_heap_even_some_time_after_large_records():
@@ -104,7 +105,7 @@ def test_the_cold_first_read_of_an_executor_starts_no_pause(clock):
     assert splits_after(splitter)
     with_new_executor = load_of([30_000], piece_size=15_000)
     with_new_executor.tasks[1] = TaskReport("another", 0, 0, 0, 15_000, 5.0, 0.9)
-    assert splitter._choose(with_new_executor, 30_000, 0) is not None
+    assert splitter._choose(with_new_executor, 30_000) is not None
 
 
 def test_only_a_backlog_whose_output_fits_on_a_disk_is_split():
@@ -125,7 +126,7 @@ def test_a_wait_for_the_brokers_pauses_splitting(clock, reading, pause):
 
 
 @pytest.mark.parametrize(
-    ("tasks", "sizes", "pieces"), [(2, [10, 3], 0), (3, [11, 3], 3), (5, [9, 3], 5), (2, [11, 3], 3)]
+    ("tasks", "sizes", "pieces"), [(2, [10, 3], None), (3, [11, 3], 3), (5, [9, 3], 5), (2, [11, 3], 3)]
 )
 def test_in_doubt_a_frame_is_split(tasks, sizes, pieces):
     splitter = RangeSplitter()
@@ -158,7 +159,7 @@ def with_slow_tasks(slots, daemon=0):
 
 def with_shards(shards):
     load = load_of([30_000] * 2)
-    return replace(load, tasks=estimate_shard_reports(Counts(match_ns=shards * 36 * 10**8), load.sizes, shards))
+    return replace(load, tasks=estimate_shard_reports([], Counts(match_ns=shards * 36 * 10**8), load.sizes, shards))
 
 
 @pytest.mark.parametrize(

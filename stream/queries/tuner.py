@@ -1,0 +1,34 @@
+"""Adapts the event query to its load, and tells the operator what it cannot adapt."""
+
+from __future__ import annotations
+
+from tocsin.stream.base.common.offsets import SourceTopics
+from tocsin.stream.base.common.wording import LogFunction
+from tocsin.stream.queries.advice import CommitAdvice, SlowPathAdvice
+from tocsin.stream.queries.batch_size import BatchSize
+from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
+from tocsin.stream.queries.parallelism.load import BatchLoad
+from tocsin.stream.queries.parallelism.splitter import RangeSplitter
+from tocsin.stream.queries.pass_planner import PassPlanner
+
+
+class Tuner:
+    """Owns the batch size, the planner, the splitter and the advice. They change the speed, never the output."""
+
+    def __init__(self, topics: SourceTopics, size: BatchSize, log: LogFunction, *, tasks_commit: bool) -> None:
+        self.size = size
+        self.planner = PassPlanner()
+        self.splitter = RangeSplitter(needs_shuffle=tasks_commit)
+        self._idle_advice = IdleAdvice(topics, log)
+        self._commit_advice = None if tasks_commit else CommitAdvice(log)
+        self._slow_path_advice = SlowPathAdvice(log)
+
+    def observe(self, load: BatchLoad) -> None:
+        """Prepare the next micro-batch. Call this from the handler, after the last pass."""
+        self.size.observe(sum(load.sizes.values()), load.seconds, load.task_count, load.is_shuffled)
+        self.planner.observe(load)
+        self.splitter.observe(load, self.size.limit)
+        self._idle_advice.observe(load, self.splitter.is_attached)
+        if self._commit_advice is not None:
+            self._commit_advice.observe(load.is_backlog, load.commit_seconds, load.seconds)
+        self._slow_path_advice.observe(load.is_backlog, load.counts)
