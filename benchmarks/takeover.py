@@ -33,7 +33,7 @@ from benchmarks.harness.load import LatencyProbe, LoadGenerator
 from benchmarks.harness.subscription_records import SLICE, matching_event, records
 from benchmarks.support import command
 from benchmarks.support.background import repeating
-from benchmarks.support.processes import children_of
+from benchmarks.support.processes import tree_of
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import format_spread
 from benchmarks.support.tables import format_figures
@@ -88,7 +88,7 @@ class Instance:
         driver = psutil.Process(self.process.pid)
 
         def used() -> float:
-            return float(sum(sum(one.cpu_times()[:4]) for one in (driver, *children_of(driver))))
+            return float(sum(sum(one.cpu_times()[:4]) for one in tree_of(driver)))
 
         before = used()
         time.sleep(seconds)

@@ -23,12 +23,11 @@ from benchmarks.alerts import probe
 from benchmarks.alerts.probe import WORKLOADS, Cost
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE, start_module
-from benchmarks.support.releases import RELEASES, check_out
+from benchmarks.support.releases import LAST_RELEASE, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import format_ratio, format_spread
 from benchmarks.support.tables import format_figures
 
-RELEASE = list(RELEASES)[-1]
 PRESENT = "present"
 
 Costs = dict[str, dict[str, list[Cost]]]
@@ -75,7 +74,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--rounds", type=command.count, default=5, help="micro-batches of each workload (5)")
     options = parser.parse_args(argv)
     require_folder()
-    costs = measure_costs({RELEASE: check_out(RELEASES[RELEASE]), PRESENT: PRESENT_SOURCE}, options.rounds)
+    costs = measure_costs({LAST_RELEASE: check_out(LAST_RELEASE), PRESENT: PRESENT_SOURCE}, options.rounds)
     write_json(RESULTS / "alert_costs.json", costs)
     print(format_costs(costs))
 
@@ -92,7 +91,7 @@ def measure_costs(versions: dict[str, Path], rounds: int) -> Costs:
             for name in WORKLOADS:
                 for version in versions:
                     costs[version][name].append(probes[version].ask(name, Cost))
-    for name, own in costs.get(RELEASE, {}).items():
+    for name, own in costs.get(LAST_RELEASE, {}).items():
         assert [cost.alerts for cost in own] == [cost.alerts for cost in costs[PRESENT][name]], f"{name}: other alerts"
     return costs
 
@@ -105,9 +104,9 @@ def format_costs(costs: Costs) -> str:
         bases = [getattr(cost, row.field) for cost in costs[version][row.base]] if row.base else [1] * len(rounds)
         return [getattr(cost, row.field) / base for cost, base in zip(rounds, bases, strict=True)]
 
-    pairs = {row.title: (samples(RELEASE, row), samples(PRESENT, row)) for row in COMPARISONS}
+    pairs = {row.title: (samples(LAST_RELEASE, row), samples(PRESENT, row)) for row in COMPARISONS}
     lines = [[title, *map(format_spread, pair), format_ratio(*pair)] for title, pair in pairs.items()]
-    return format_figures(["Cost", RELEASE, "Now", "Times less"], lines)
+    return format_figures(["Cost", LAST_RELEASE, "Now", "Times less"], lines)
 
 
 def format_present_costs(costs: dict[str, list[Cost]]) -> str:

@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Literal, get_args
 
 import msgspec
-import psutil
 from rich.console import Console
 
 from benchmarks.harness.job import BenchJob, loading_seconds
@@ -78,9 +77,9 @@ def measure_job(subscriptions: int, backlog: int, seconds: int, rounds: int, con
 
 def _drain(job: BenchJob, ends: clients.BrokerMetadata, load: LoadGenerator, events: int, notifications: int) -> float:
     """Publish a backlog while the job is suspended, and return the seconds until its notifications are committed."""
-    topic, driver = job.settings.topics.notifications, psutil.Process(job.pid)
-    goal, members = sum(ends.of(topic).values()) + notifications, [driver, *processes.children_of(driver)]
-    with processes.suspended(members):
+    topic = job.settings.topics.notifications
+    goal = sum(ends.of(topic).values()) + notifications
+    with processes.suspended(job.members()):
         load.burst(events)
     started = time.monotonic()
     job.await_lag(0)

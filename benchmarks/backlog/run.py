@@ -27,13 +27,13 @@ from rich.console import Console
 
 from benchmarks.backlog.patterns import MATCHING_SHARES, WIDE, OutputCheck, patterns, wide_events
 from benchmarks.backlog.streams_peer import peer_command
-from benchmarks.backlog.trial import EMPTY, STREAMS, WARM_UP_SECONDS, Effort, Row, Trial, take_turns
+from benchmarks.backlog.trial import EMPTY, STREAMS, WARM_UP_SECONDS, Effort, Row, Trial
 from benchmarks.formats.encodings import serving_schemas
 from benchmarks.harness.empty_pipeline import pipeline_command
-from benchmarks.harness.flights import RunningJob, flights, running_job
+from benchmarks.harness.flights import RunningJob, flights, running_job, take_turns
 from benchmarks.harness.job import Command
 from benchmarks.support import command, tables
-from benchmarks.support.releases import RELEASES, check_out
+from benchmarks.support.releases import LAST_RELEASE, check_out
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.samples import Samples, format_median, format_rounded, format_spread, mark_noise
 from benchmarks.support.timing import processor
@@ -109,11 +109,12 @@ def measure_jobs(
 ) -> list[Row]:
     """Start and warm up one contender after another, measure them in turns, and stop them."""
     with ExitStack() as stack:
-        trials = []
+        trials = {}
         for contender in contenders:
             bench = stack.enter_context(_start_job(workload, contender, top, effort.subscriptions, console, settings))
-            trials.append(Trial(contender, top, bench, effort))
-            trials[-1].warm_up()
+            trial = Trial(contender, top, bench, effort)
+            trial.warm_up()
+            trials[trial] = bench
         take_turns(trials, effort.rounds, Trial.time_latency)
         take_turns(trials, 1, Trial.time_pauses)
         take_turns(trials, effort.rounds, Trial.drain)
@@ -126,7 +127,7 @@ def _start_job(
     console.print(f"{contender}, top {top}" if top else contender)
     programs: dict[str, Command] = {EMPTY: pipeline_command, STREAMS: partial(peer_command, workload.subscriptions)}
     program = programs.get(contender)
-    release = None if program or contender in MODES else check_out(RELEASES.get(contender, contender))
+    release = None if program or contender in MODES else check_out(contender)
     settings = [f"job.top={top}", *more]
     settings += [f"job.commit={contender}"] if contender in MODES else []
     return running_job(workload, subscriptions, console, *settings, release=release, command=program)
@@ -192,7 +193,7 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument(
         "--contenders",
         nargs="+",
-        default=[EMPTY, STREAMS, *MODES, [*RELEASES][-1]],
+        default=[EMPTY, STREAMS, *MODES, LAST_RELEASE],
         help=f"values of job.commit, releases or commits, {EMPTY} and {STREAMS} (default: all, with the last release)",
     )
     parser.add_argument("--events", type=command.count, default=300_000, help="size of a backlog")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -11,7 +9,6 @@ import numpy as np
 
 from benchmarks.backlog.patterns import OutputCheck
 from benchmarks.harness.flights import Drain, RunningJob
-from benchmarks.support import processes
 from benchmarks.support.samples import Samples
 
 EMPTY = "empty"
@@ -24,9 +21,6 @@ COLD_SHARE = 0.1
 """The part of the warm-up that gives the cold latency."""
 
 UPDATES = PAUSES = 15
-
-REST_SECONDS = 1.0
-"""After each turn, the last notifications arrive and the suspended contender sends its overdue heartbeats."""
 
 
 class Effort(NamedTuple):
@@ -155,12 +149,3 @@ class Trial:
             matches=0.0 if check is None else check.matches_per_event,
             cold_p50=float(np.median(bench.clock.latencies(*self._cold_interval))),
         )
-
-
-def take_turns(trials: Sequence[Trial], rounds: int, step: Callable[[Trial], None]) -> None:
-    """Run a step of each trial in every round, while the other contenders are suspended."""
-    for _ in range(rounds):
-        for trial in trials:
-            with processes.suspended([one for other in trials if other is not trial for one in other.bench.members()]):
-                step(trial)
-            time.sleep(REST_SECONDS)

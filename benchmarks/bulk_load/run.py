@@ -35,7 +35,7 @@ from benchmarks.harness.subscription_records import SLICE, matching_event, recor
 from benchmarks.regressions.run import find_release
 from benchmarks.scale.workload import KeywordLoad
 from benchmarks.support.command import count, parser
-from benchmarks.support.processes import children_of
+from benchmarks.support.processes import tree_of
 from benchmarks.support.releases import job_command
 from benchmarks.support.results import require_folder
 from benchmarks.support.sampler import Watch
@@ -78,7 +78,7 @@ class MemoryWatch(Watch):
 
     def _look(self) -> None:
         share = private = 0
-        for process in (self._process, *children_of(self._process)):
+        for process in tree_of(self._process):
             try:
                 info = process.memory_full_info()
             except psutil.Error:

@@ -21,14 +21,12 @@ import msgspec
 from benchmarks.churn.peers import PEERS, measure_peer
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE, run_module
-from benchmarks.support.releases import check_out
+from benchmarks.support.releases import LAST_RELEASE, check_out
 from benchmarks.support.results import RESULTS, read_rows, require_folder, write_json
 from benchmarks.support.samples import Samples, format_ratio, format_spread
 from benchmarks.support.tables import format_figures
 from benchmarks.workloads.saved_searches import KINDS
 from tocsin.schemas.errors import TocsinError
-
-RELEASE = "7dcec07a"
 
 
 class Case(NamedTuple):
@@ -117,7 +115,7 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--kind", default="", metavar="TEXT", help="only the kinds whose name contains this")
     parser.add_argument("--rounds", type=command.count, default=3)
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for the number of subscriptions")
-    parser.add_argument("--release", default=RELEASE, metavar="COMMIT", help=f"the release (default: {RELEASE})")
+    parser.add_argument("--release", default=LAST_RELEASE, help=f"a version or commit (default: {LAST_RELEASE})")
     parser.add_argument("--no-peers", dest="peers", action="store_false", help="leave out the other libraries")
     options = parser.parse_args(argv)
     for name in set(options.cases) - set(CASES):

@@ -175,7 +175,7 @@ def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
     yield "formats"
     if scale == 1:  # the simulation has no smaller size
         sources = backlogs.find_sources(None)
-        write_json(backlogs.FILE, {commit: backlogs.simulate(commit, sources, console) for commit in backlogs.COMMITS})
+        write_json(backlogs.FILE, backlogs.simulate_columns(backlogs.COMMITS, sources, console))
         yield "simulated backlogs"
     write_json(scaling.FILE, *scaling.measure([ROOT / "src"], scale, console))
     yield "the serial work"

@@ -6,11 +6,11 @@ import random
 import re
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 import psutil
 from rich.console import Console
@@ -29,6 +29,11 @@ FIRST_EVENTS = 100
 
 GENERATED_PER_SECOND = 20_000
 """The approximate number of subscriptions generated per second, for the progress message."""
+
+REST_SECONDS = 1.0
+"""After each turn, the last notifications arrive and the suspended contender sends its overdue heartbeats."""
+
+Contender = TypeVar("Contender")
 
 
 class Drain(NamedTuple):
@@ -49,7 +54,7 @@ class RunningJob:
 
     def workers(self) -> list[psutil.Process]:
         """Return the Python workers and the daemon that forks them."""
-        return [one for one in self.members() if re.search(r" -m \S+\.daemon\b", processes.command_of(one))]
+        return [one for one in self.job.members() if re.search(r" -m \S+\.daemon\b", processes.command_of(one))]
 
     def drain(self, events: int, partitions: Sequence[int] = (ANY_PARTITION,)) -> Drain:
         """Publish a backlog and wait until the job has committed it.
@@ -57,7 +62,7 @@ class RunningJob:
         The job is suspended meanwhile and the latency probe is closed, so neither client takes CPU time from the drain.
         """
         self.clock.close()
-        with processes.suspended(self.members()):
+        with processes.suspended(self.job.members()):
             self.load.burst(events, partitions)
             before = self._cpu_seconds()
         started = time.monotonic()
@@ -103,15 +108,10 @@ class RunningJob:
 
     def megabytes(self) -> float:
         """Return the memory of the job's processes. Shared pages count once."""
-        return float(sum(one.memory_full_info().pss for one in self.members()) / 1e6)
-
-    def members(self) -> list[psutil.Process]:
-        """Return the job's processes."""
-        driver = psutil.Process(self.job.pid)
-        return [driver, *processes.children_of(driver)]
+        return float(sum(one.memory_full_info().pss for one in self.job.members()) / 1e6)
 
     def _cpu_seconds(self) -> dict[str, float]:
-        members = self.members()
+        members = self.job.members()
         jvms = [one for one in members if re.search("SparkSubmit|StreamsPeer", processes.command_of(one))]
         kinds = {
             "workers": self.workers(),
@@ -120,6 +120,16 @@ class RunningJob:
             "broker": [psutil.Process(self.broker.pid)],
         }
         return {kind: sum(sum(one.cpu_times()[:2]) for one in found) for kind, found in kinds.items()}
+
+
+def take_turns(jobs: Mapping[Contender, RunningJob], rounds: int, step: Callable[[Contender], None]) -> None:
+    """Run a step for each contender in every round, while the jobs of the others are suspended."""
+    for _ in range(rounds):
+        for contender, own in jobs.items():
+            others = [one for other in jobs.values() if other is not own for one in other.job.members()]
+            with processes.suspended(others):
+                step(contender)
+            time.sleep(REST_SECONDS)
 
 
 def flights(subscriptions: int, console: Console) -> Workload:

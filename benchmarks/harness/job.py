@@ -10,8 +10,10 @@ from types import TracebackType
 from typing import Self
 
 import msgspec
+import psutil
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from benchmarks.support.processes import tree_of
 from benchmarks.support.releases import ROOT, job_command
 from tocsin.stream.base.config.query_names import EVENTS, group_of
 from tocsin.stream.base.config.settings import Settings, load_settings
@@ -114,6 +116,10 @@ class BenchJob:
     def pid(self) -> int:
         """The driver's process id, which is also the job's session id."""
         return self._process.pid
+
+    def members(self) -> list[psutil.Process]:
+        """Return the job's processes, the driver first."""
+        return tree_of(psutil.Process(self.pid))
 
     def check(self) -> None:
         """Raise TocsinError if the job has exited."""

@@ -4,7 +4,7 @@ Workload: keyword queries (`benchmarks.scale.workload`) and nine kinds of saved 
 bytes. Each version builds eight segments from decoded subscriptions. A new process merges them and matches the top 10
 of 1,024 events. Times are CPU times, and memory is the growth of that process's peak during the merge.
 
-Command: ``python -m benchmarks.merging [--size 100000] [--kinds queries CNF] [--release 0.3.0]``
+Command: ``python -m benchmarks.merging [--size 100000] [--kinds queries CNF] [--release VERSION]``
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from benchmarks.merging.contender import EVENTS, TOP
 from benchmarks.scale.workload import KeywordLoad
 from benchmarks.support.command import count, parser
 from benchmarks.support.contender_process import PRESENT_SOURCE, run_module
-from benchmarks.support.releases import RELEASES, check_out
+from benchmarks.support.releases import LAST_RELEASE, RELEASES, check_out
 from benchmarks.workloads.saved_searches import KINDS, SavedSearches
 
 QUERIES = "queries"
@@ -32,9 +32,11 @@ def main() -> None:
     arguments = parser("benchmarks.merging", __doc__)
     arguments.add_argument("--size", type=count, default=100_000, help="number of subscriptions (100,000)")
     arguments.add_argument("--kinds", nargs="+", choices=[QUERIES, *KINDS], metavar="KIND", help="default: all")
-    arguments.add_argument("--release", choices=RELEASES, default="0.3.0", help="the release to compare with (0.3.0)")
+    arguments.add_argument(
+        "--release", choices=RELEASES, default=LAST_RELEASE, help=f"the other version ({LAST_RELEASE})"
+    )
     options = arguments.parse_args()
-    sources = check_out(RELEASES[options.release]), PRESENT_SOURCE
+    sources = check_out(options.release), PRESENT_SOURCE
     print(f"{options.release} and this version: " + ", ".join(f"{name} in {unit}" for name, unit in UNITS.items()))
     for kind in options.kinds or [QUERIES, *KINDS]:
         with tempfile.TemporaryDirectory() as folder:

@@ -26,7 +26,7 @@ from benchmarks.regressions.report import format_differences, format_findings, f
 from benchmarks.regressions.versions import start_version
 from benchmarks.regressions.workloads import WORKLOADS, make_workload
 from benchmarks.support import command
-from benchmarks.support.releases import RELEASES, ROOT, check_out
+from benchmarks.support.releases import LAST_RELEASE, RELEASES, ROOT, check_out
 from benchmarks.support.results import require_file, write
 from tocsin.schemas.errors import TocsinError
 
@@ -96,7 +96,7 @@ def _tell(text: str, end: str = "\n") -> None:
 
 def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = command.parser("benchmarks.regressions", __doc__)
-    names, latest = ", ".join(WORKLOADS), list(RELEASES)[-1]
+    names, latest = ", ".join(WORKLOADS), LAST_RELEASE
     parser.add_argument("workloads", nargs="*", metavar="WORKLOAD", help=f"a name or its start: {names} (default: all)")
     parser.add_argument(
         "--release", default=latest, help=f"a version, a git revision or another checkout's folder (default: {latest})"

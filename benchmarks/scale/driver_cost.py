@@ -7,7 +7,7 @@ first one's subscriptions, and the last replaces some that are scattered over al
 
 Run it on an idle machine: librdkafka's thread spins while a batch waits for the broker to acknowledge the previous one.
 
-Command: ``python -m benchmarks.scale.driver_cost [--size 2000000] [--partitions 2] [--release 7dcec07a]``
+Command: ``python -m benchmarks.scale.driver_cost [--size 2000000] [--partitions 2] [--release VERSION]``
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ import numpy as np
 from benchmarks.scale.workload import KeywordLoad, ids_of
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE, run_module
-from benchmarks.support.releases import RELEASES, check_out
+from benchmarks.support.releases import LAST_RELEASE, check_out
 from tocsin.stream.base.jvm.broker import Broker
 
 UPDATES = 20_000
@@ -49,7 +49,11 @@ def main() -> None:
     parser.add_argument("--size", type=command.count, default=2_000_000, help="subscriptions (2,000,000)")
     parser.add_argument("--batch", type=command.count, default=250_000, help="records per micro-batch (250,000)")
     parser.add_argument("--partitions", type=command.count, default=2, help="tasks per micro-batch (2)")
-    parser.add_argument("--release", default=RELEASES["0.3.0"], help="a commit from 0.3.0 on, or its import folder")
+    parser.add_argument(
+        "--release",
+        default=LAST_RELEASE,
+        help=f"a version or commit from 0.3.0 on, or its import folder ({LAST_RELEASE})",
+    )
     options = parser.parse_args()
     release = Path(options.release) if Path(options.release).is_dir() else check_out(options.release)
     measured = measure([PRESENT_SOURCE, release], options.size, min(options.batch, options.size), options.partitions)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import psutil
 
-from benchmarks.support.processes import children_of, role_of
+from benchmarks.support.processes import role_of, tree_of
 from benchmarks.support.sampler import Watch
 from tocsin.index.segments.manifest import latest
 
@@ -44,7 +44,7 @@ class Usage(Watch):
 
     def _look(self) -> None:
         megabytes = Counter[str]()
-        for process in (self._driver, *children_of(self._driver)):
+        for process in tree_of(self._driver):
             with contextlib.suppress(psutil.Error):
                 role, times = role_of(process, self._driver.pid), process.cpu_times()
                 self._seconds[role, process.pid] = times.user + times.system

@@ -1,8 +1,10 @@
 """Measure how fast a job drains backlogs whose partitions are few or uneven.
 
 By default, this is a simulation of 16 cores; see `benchmarks.scaling.simulation`. A rate is that of the micro-batches
-after the first 12 s of a backlog. With ``--real``, the job matches the demo's flights on this machine's cores, and a
-rate is that of a whole backlog. A release's job runs meanwhile, and the two take turns.
+after the first 12 s of a backlog. The last commit mode runs again without splitting.
+
+With ``--real``, the job matches the demo's flights on this machine's cores, and a rate is that of a whole backlog.
+A release's job takes turns with it, each while the other is suspended.
 
 Command: ``python -m benchmarks.scaling.backlogs [--real] [--release 0.7.0] [--commit driver auto]``
 """
@@ -15,7 +17,6 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
-from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,16 +24,16 @@ import msgspec
 import numpy as np
 from rich.console import Console
 
-from benchmarks.harness.flights import flights, running_job
+from benchmarks.harness.flights import flights, running_job, take_turns
 from benchmarks.harness.job import BenchJob
 from benchmarks.harness.load import LoadGenerator
 from benchmarks.scaling import simulation
 from benchmarks.scaling.job import EVENT_SECONDS, TOP, wrapped_command
 from benchmarks.support import command
 from benchmarks.support.contender_process import PRESENT_SOURCE
-from benchmarks.support.releases import RELEASES, check_out
+from benchmarks.support.releases import check_out
 from benchmarks.support.results import RESULTS, read_json, require_folder, write_json
-from benchmarks.support.samples import Samples, format_median, format_ratio, format_rounded, format_spread
+from benchmarks.support.samples import Samples, format_median, format_ratio, format_spread
 from benchmarks.support.tables import format_figures
 from tocsin.stream.base.common.offsets import distance
 from tocsin.stream.base.jvm.broker import Broker
@@ -75,7 +76,7 @@ SIMULATED = {
 REAL = {"4 even partitions": range(4), "3 partitions": range(3), "1 partition": range(1)}
 
 Results = dict[str, dict[str, Samples]]
-"""The measurements of one commit mode, by case and version."""
+"""The measurements of one column, by case and version."""
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -87,30 +88,40 @@ def main(argv: Sequence[str] | None = None) -> None:
     options = parser.parse_args(argv)
     require_folder()
     sources = find_sources(options.release)
-    measure = measure_real if options.real else simulate
-    results = {commit: measure(commit, sources, Console()) for commit in options.commit}
-    for commit, cases in results.items():
-        print(_format_comparison(f"`{commit}`" if options.real else f"`{commit}`, **simulated**", cases, list(sources)))
-    if not options.real and tuple(results) == COMMITS:
-        write_json(FILE, results)
+    if options.real:
+        columns = {f"`{commit}`": measure_real(commit, sources, Console()) for commit in options.commit}
+    else:
+        columns = simulate_columns(options.commit, sources, Console())
+    for title, cases in columns.items():
+        print(_format_comparison(title if options.real else f"{title}, **simulated**", cases))
+    if not options.real and tuple(options.commit) == COMMITS:
+        write_json(FILE, columns)
 
 
 def find_sources(release: str | None) -> dict[str, Path]:
     """Return the import folders of the present code and of a release, by name."""
     sources = {PRESENT: PRESENT_SOURCE}
     if release is not None:
-        sources[release] = Path(release) if Path(release).is_dir() else check_out(RELEASES.get(release, release))
+        sources[release] = Path(release) if Path(release).is_dir() else check_out(release)
     return sources
 
 
-def simulate(commit: str, sources: Mapping[str, Path], console: Console) -> Results:
+def simulate_columns(commits: Sequence[str], sources: Mapping[str, Path], console: Console) -> dict[str, Results]:
+    """Return the columns of the table by their titles. The ideal is among them, because it changes with the costs."""
+    columns = {f"`{commit}`": simulate(commit, sources, console) for commit in commits}
+    columns[f"`{commits[-1]}`, not split"] = simulate(commits[-1], {PRESENT: sources[PRESENT]}, console, splits=False)
+    return columns | {"Ideal": {name: {PRESENT: [case.ideal_rate]} for name, case in SIMULATED.items()}}
+
+
+def simulate(commit: str, sources: Mapping[str, Path], console: Console, splits: bool = True) -> Results:
     """Return the simulated events per second of each case."""
     results: Results = defaultdict(dict)
+    mode = commit if splits else f"{commit}, not split"
     for version, source in sources.items():
-        with _simulated_job(commit, source) as (job, folder):
+        with _simulated_job(commit, source, splits) as (job, folder):
             for name, case in SIMULATED.items():
                 rate = _simulate_backlog(job, folder, case)
-                console.print(f"simulated, {version}, {commit}, {name}: {rate:,.0f} events/s")
+                console.print(f"simulated, {version}, {mode}, {name}: {rate:,.0f} events/s")
                 results[name][version] = [rate]
     return results
 
@@ -125,33 +136,38 @@ def measure_real(commit: str, sources: Mapping[str, Path], console: Console) -> 
             version: stack.enter_context(running_job(workload, SUBSCRIPTIONS, console, *settings, release=source))
             for version, source in sources.items()
         }
-        for turn, (version, job) in product(range(1 + ROUNDS), jobs.items()):
+
+        def time_latency(version: str) -> None:
+            job = jobs[version]
             period = job.load.steady(LATENCY_RATE, LATENCY_SECONDS)
             job.job.await_lag(0)
-            if turn:
-                results["p50, ms"][version].append(float(np.median(job.clock.latencies(*period))))
-        for job in jobs.values():
-            job.drain(EVENTS)  # warms the JVM up
-        for (name, partitions), _, (version, job) in product(REAL.items(), range(ROUNDS), jobs.items()):
-            rate = EVENTS / job.drain(EVENTS, partitions).seconds
+            results["p50, ms"][version].append(float(np.median(job.clock.latencies(*period))))
+
+        def drain(name: str, version: str) -> None:
+            rate = EVENTS / jobs[version].drain(EVENTS, REAL[name]).seconds
             console.print(f"{version}, {commit}, {name}: {rate:,.0f} events/s")
             results[f"{name}, events/s"][version].append(rate)
-            results[f"{name}, MB"][version].append(job.megabytes())
+            results[f"{name}, MB"][version].append(jobs[version].megabytes())
+
+        take_turns(jobs, 1, time_latency)
+        results.clear()  # that round was a warm-up
+        take_turns(jobs, ROUNDS, time_latency)
+        for job in jobs.values():
+            job.drain(EVENTS)  # warms the JVM up
+        for name in REAL:
+            take_turns(jobs, ROUNDS, partial(drain, name))
     return results
 
 
 def format_simulation(file: Path) -> dict[str, str]:
     """Return the stored simulation's table by its name in the pages."""
-    results = read_json(file, dict[str, Results], "run python -m benchmarks.scaling.backlogs")
-    lines = [
-        [name, *(format_median(results[commit][name][PRESENT]) for commit in COMMITS), format_rounded(case.ideal_rate)]
-        for name, case in SIMULATED.items()
-    ]
-    header = [f"Events/s on {CORES} cores, **simulated**", *(f"`{commit}`" for commit in COMMITS), "Ideal"]
-    return {"simulated-backlogs": format_figures(header, lines)}
+    columns = read_json(file, dict[str, Results], "run python -m benchmarks.scaling.backlogs")
+    lines = [[name, *(format_median(cases[name][PRESENT]) for cases in columns.values())] for name in SIMULATED]
+    return {"simulated-backlogs": format_figures([f"Events/s on {CORES} cores, **simulated**", *columns], lines)}
 
 
-def _format_comparison(title: str, cases: Results, versions: list[str]) -> str:
+def _format_comparison(title: str, cases: Results) -> str:
+    versions = list(next(iter(cases.values())))
     lines = []
     for name, samples in cases.items():
         cells = [format_spread(one) if len(one) > 1 else format_median(one) for one in samples.values()]
@@ -160,7 +176,7 @@ def _format_comparison(title: str, cases: Results, versions: list[str]) -> str:
 
 
 @contextmanager
-def _simulated_job(commit: str, source: Path) -> Iterator[tuple[BenchJob, Path]]:
+def _simulated_job(commit: str, source: Path, splits: bool) -> Iterator[tuple[BenchJob, Path]]:
     settings = (
         f"job.master=local[{CORES}]",
         f"job.commit={commit}",
@@ -168,6 +184,7 @@ def _simulated_job(commit: str, source: Path) -> Iterator[tuple[BenchJob, Path]]
         "job.ratify=false",  # its probes would sleep like events
         f"topics.partitions={CORES}",
         f"spark.spark.python.daemon.module={simulation.__name__}",
+        *(() if splits else ("job.split_partitions=false",)),  # releases that never split reject the setting
     )
     wrapper = partial(wrapped_command, simulation.__name__, settings)
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name, Broker() as broker:

@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 import msgspec
 import numpy as np
-import psutil
 from confluent_kafka import Producer
 
 from benchmarks.harness.job import BenchJob, loading_seconds
@@ -28,8 +27,8 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, SUBSCRIPTIONS_PAUSE_MS
 
 TOP = 10
-EVENT_SECONDS = 66e-6
-"""The CPU time in which the JVM and a worker read and match a flight with that limit, measured on a fast machine."""
+EVENT_SECONDS = 106e-6
+"""The CPU time in which the JVM and a worker read and match a flight with that limit, from the published figures."""
 
 EVENTS_PER_PARTITION = 4_000
 """In a large micro-batch. A core matches about so many in the time of one."""
@@ -119,8 +118,7 @@ class MeteredJob:
         self, publish: Callable[[], None], has_later_work: bool = False, polling: float = SUBSCRIPTIONS_SHARE
     ) -> Seconds:
         """Return the time of some work without that of an idle job. ``polling`` is the JVM's share that goes on."""
-        driver = psutil.Process(self._job.pid)
-        with processes.suspended([driver, *processes.children_of(driver)]):
+        with processes.suspended(self._job.members()):
             publish()
             before, began = self._meter.read(), time.monotonic()
         self._job.await_lag(0)

@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 import psutil
 
-from benchmarks.support.processes import children_of, role_of
+from benchmarks.support.processes import role_of, tree_of
 from benchmarks.support.sampler import Watch
 
 PARTS = ("the driver's Python", "the JVM's driver threads", "the merge process", "the alert stage", "writing counts")
@@ -54,7 +54,7 @@ class Meter(Watch):
     def _look(self) -> None:
         parts = {"driver": PYTHON, "JVM": JVM, "merges": MERGES}
         with self._lock:
-            for process in (self._driver, *children_of(self._driver)):
+            for process in tree_of(self._driver):
                 with suppress(psutil.Error, OSError):
                     if (part := parts.get(role_of(process, self._driver.pid))) is not None:
                         self._look_at_threads(process.pid, part)

@@ -15,8 +15,11 @@ from typing import Any
 
 WEIGHT = 200
 
-DRIVER_WRITING, TASK_WRITING = 1.9e-6, 1.3e-6
-"""The measured CPU seconds of writing a notification."""
+DRIVER_WRITING = 3.0e-6
+"""The CPU seconds in which the driver writes a notification, from the published serial costs."""
+
+TASK_WRITING = 0.7 * DRIVER_WRITING
+"""The same in a task. The published figures do not separate it from matching, so only its ratio was measured."""
 
 COST_FILE = "event-seconds"
 """In the job's working directory, the time to read and match an event. Without the file, nothing sleeps."""

@@ -66,6 +66,11 @@ def children_of(process: psutil.Process) -> list[psutil.Process]:
     return []
 
 
+def tree_of(process: psutil.Process) -> list[psutil.Process]:
+    """Return a process, followed by all its descendants."""
+    return [process, *children_of(process)]
+
+
 def send(number: signal.Signals, processes: Iterable[psutil.Process]) -> None:
     """Send a signal to those of the processes that still exist."""
     for process in processes:

@@ -28,11 +28,11 @@ RELEASED_COMMITS = {
 }
 """Every released commit and its version, oldest first. The tests of compatibility and of upgrades cover them all."""
 
-BASELINE = next(iter(RELEASED_COMMITS))
-"""The release that the benchmarks compare with."""
-
 RELEASES = {version: commit for commit, version in RELEASED_COMMITS.items() if version != "0.1.0"}
 """The commits of the releases that ``make compare`` can run, oldest first."""
+
+LAST_RELEASE = list(RELEASES)[-1]
+"""The version that the benchmarks compare with."""
 
 SOURCE_FOLDERS = ("schemas", "index", "stream", "src")
 
@@ -44,8 +44,9 @@ SHARED_SETTINGS = (
 )
 
 
-def check_out(commit: str) -> Path:
-    """Return the import folder of a release, with its kernels compiled. It is kept in ``build/``."""
+def check_out(release: str) -> Path:
+    """Return the import folder of a version or a commit, with its kernels compiled. It is kept in ``build/``."""
+    commit = RELEASES.get(release, release)
     folder = ROOT / "build" / "releases" / commit
     git = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if git.returncode:

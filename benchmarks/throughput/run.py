@@ -4,7 +4,7 @@ The contenders get the same events and equivalent rules, and their answers are c
 turns for the same number of rounds, and the median round counts. Times are the CPU time of the matching thread, which
 leaves out the JVM's compiler and garbage collector threads.
 
-Command: ``python -m benchmarks.throughput [WORKLOAD ...] [--rounds 7] [--release COMMIT]``
+Command: ``python -m benchmarks.throughput [WORKLOAD ...] [--rounds 7] [--release VERSION]``
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.support import command
-from benchmarks.support.releases import BASELINE, check_out
+from benchmarks.support.releases import LAST_RELEASE, RELEASED_COMMITS, check_out
 from benchmarks.support.results import RESULTS, read_rows, require_folder, write_json
 from benchmarks.support.samples import Samples, needs_repeat
 from benchmarks.support.timing import processor
@@ -90,7 +90,7 @@ def main(argv: Sequence[str] | None = None) -> None:
 def measure(
     name: str, workload: Workload, effort: Effort, peers: bool, release: tuple[str, Path] | None = None
 ) -> list[Row]:
-    """Measure the present code, the workload's peers if wanted, and a release given by its commit and checkout."""
+    """Measure the present code, the workload's peers if wanted, and a release given by its name and checkout."""
     print(f"{name}: indexing", flush=True)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="tocsin-bench-")))
@@ -99,7 +99,8 @@ def measure(
         for label, extra in workload.extras.items():
             contenders.append(stack.enter_context(start_tocsin(f"{PRESENT} + {label}", folder, extra=extra)))
         # The first release cannot import rules, and lacks operators of the detection rules.
-        if release is not None and (release[0] != BASELINE or (workload.filters and name != "detection")):
+        first = next(iter(RELEASED_COMMITS))
+        if release is not None and (release[0] != first or (workload.filters and name != "detection")):
             contenders.append(stack.enter_context(start_tocsin(release[0], folder, release[1])))
         if peers:
             contenders += [stack.enter_context(start_peer(peer, folder)) for peer in workload.peers]
@@ -186,7 +187,7 @@ def _parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     )
     parser.add_argument("--no-peers", action="store_true", help="leave out the other libraries")
     parser.add_argument("--no-release", action="store_true", help="leave out the release")
-    parser.add_argument("--release", default=BASELINE, metavar="COMMIT", help=f"the release (default: {BASELINE})")
+    parser.add_argument("--release", default=LAST_RELEASE, help=f"a version or commit (default: {LAST_RELEASE})")
     options = parser.parse_args(argv)
     for name in set(options.workloads) - set(WORKLOADS):
         parser.error(f"there is no workload {name!r}; choose from {', '.join(WORKLOADS)}")

@@ -34,7 +34,7 @@ from benchmarks.harness.job import BenchJob, loading_seconds
 from benchmarks.harness.load import LatencyProbe, LoadGenerator
 from benchmarks.regressions.run import find_release
 from benchmarks.support import command
-from benchmarks.support.releases import RELEASES
+from benchmarks.support.releases import LAST_RELEASE
 from benchmarks.support.results import RESULTS, require_folder, write_json
 from benchmarks.support.tables import format_figures
 from benchmarks.updates.step_bytes import mean_step_bytes
@@ -45,7 +45,6 @@ from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.commit.trace import BatchTrace
 from tocsin.stream.kafka import clients
 
-RELEASE = list(RELEASES)[-1]
 EVENTS = 2_000
 SETTLING_SECONDS = 3.0
 """Each rate of updates runs for this long before it is measured."""
@@ -193,7 +192,9 @@ def parse_options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--warm-up", type=optional, default=45.0, help="seconds of load before measuring (45)")
     parser.add_argument("--import-size", type=int, default=100_000, help="0 omits the import (100,000)")
     parser.add_argument("--max-wait", type=optional, default=1.0, help="0 omits the second import (1)")
-    parser.add_argument("--release", default=RELEASE, help=f"version, revision or checkout; '' omits it ({RELEASE})")
+    parser.add_argument(
+        "--release", default=LAST_RELEASE, help=f"version, revision or checkout; '' omits it ({LAST_RELEASE})"
+    )
     options = parser.parse_args(argv)
     if options.replaced > options.size:
         parser.error("--replaced must not exceed --size")

@@ -7,26 +7,26 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from benchmarks.backlog import trial
 from benchmarks.backlog.run import _parse_options, group_contenders
 from benchmarks.backlog.streams_peer import _count_conditions
+from benchmarks.harness import flights
 from tests.support.waiting import wait_for
 from tocsin import Matcher
 
 
 @pytest.fixture
 def trials(monkeypatch):
-    """Two trials, each with a sleeping process in place of a job."""
-    monkeypatch.setattr(trial, "REST_SECONDS", 0)
+    """Two sleeping processes, each with a job that consists of it."""
+    monkeypatch.setattr(flights, "REST_SECONDS", 0)
     sleepers = [psutil.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) for _ in range(2)]
-    yield [SimpleNamespace(bench=SimpleNamespace(members=[one].copy), process=one) for one in sleepers]
+    yield {one: SimpleNamespace(job=SimpleNamespace(members=[one].copy)) for one in sleepers}
     for sleeper in sleepers:
         sleeper.kill()
         sleeper.communicate()
 
 
 def find_running(trials):
-    return [one for one in trials if one.process.status() != psutil.STATUS_STOPPED]
+    return [one for one in trials if one.status() != psutil.STATUS_STOPPED]
 
 
 @pytest.mark.parametrize(
@@ -64,9 +64,9 @@ def test_only_one_contender_runs_in_each_turn(trials):
         wait_for(lambda: find_running(trials) == [own], 30)
         turns.append(own)
 
-    trial.take_turns(trials, 2, step)
+    flights.take_turns(trials, 2, step)
     assert turns == [*trials, *trials]
-    assert find_running(trials) == trials
+    assert find_running(trials) == list(trials)
 
 
 def test_an_interrupted_turn_leaves_no_contender_suspended(trials):
@@ -75,5 +75,5 @@ def test_an_interrupted_turn_leaves_no_contender_suspended(trials):
         raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
-        trial.take_turns(trials, 2, step)
-    assert find_running(trials) == trials
+        flights.take_turns(trials, 2, step)
+    assert find_running(trials) == list(trials)

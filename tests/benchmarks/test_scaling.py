@@ -26,7 +26,7 @@ def test_the_ceiling_is_the_rate_of_the_micro_batch_that_the_job_settles_on():
 
 
 def test_no_ceiling_exceeds_its_cores_or_rests_on_noise():
-    assert event_ceiling(scaling_with(0.005, 1e-7), Layout(16)) == (pytest.approx(242_000, rel=0.01), "the cores")
+    assert event_ceiling(scaling_with(0.005, 1e-7), Layout(16)) == (pytest.approx(151_000, rel=0.01), "the cores")
     assert event_ceiling(scaling_with(0.005, 1e-8), Layout(16)) is None
 
 
