@@ -6,15 +6,17 @@ from types import SimpleNamespace
 
 import pytest
 
+from tests.support.stream.worker_records import records
 from tocsin.stream.base.common.offsets import SourceTopics
-from tocsin.stream.commit.task_report import TaskReport
-from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.commit.task_report import TaskReport, reports_of
+from tocsin.stream.kafka.formats.rows import SCHEMA, Counts
 from tocsin.stream.kafka.formats.spool import SpoolPlan, inline_share
 from tocsin.stream.queries.parallelism import splitter as splitting
 from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
 from tocsin.stream.queries.parallelism.load import BatchLoad, estimate_shard_reports
 from tocsin.stream.queries.parallelism.piece_size import choose_piece_size
 from tocsin.stream.queries.parallelism.splitter import RangeSplitter
+from tocsin.stream.queries.shard_pass import _run_metered
 
 HOT = [80_000, *[8_000] * 15]
 
@@ -200,3 +202,16 @@ def test_a_healthy_or_waiting_job_gets_no_advice(load):
 
 def test_a_job_that_is_still_adding_pieces_gets_no_advice():
     assert advice_for(*(load_of([2**22], 256, 2 ** (22 - step)) for step in range(9))) == []
+
+
+def test_the_tasks_of_shards_report_their_waits():
+    def match_nothing(batches):
+        return [batch for batch in batches if not batch.num_rows]
+
+    source = iter([records((None, {"x": 1}), (None, {"x": 2}))])
+    [row] = _run_metered(SourceTopics.of("events"), match_nothing, source)
+    [report] = reports_of([row.select(SCHEMA.names)])
+    assert report.records == 2
+    report.reading = 3.0
+    estimates = estimate_shard_reports([report, report], Counts(), {0: 10, 1: 20}, 2)
+    assert [estimate.reading for estimate in estimates] == pytest.approx([1, 2, 1, 2])
