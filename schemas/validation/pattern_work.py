@@ -28,6 +28,9 @@ _PAIRS_PER_STEP: Final = 250
 _FEW_EXITS: Final = 64
 """Fewer cost so little that their character is not compared with the next."""
 
+_SHORT: Final = 200
+"""Up to this length, an ASCII pattern costs little unless it has a counted repetition or a Unicode class."""
+
 _PLAIN: Final = r"[^\\\[(){|?*+.^$]"
 _LEAD: Final = re.compile(rf"{_PLAIN}*+\|?")
 _UNICODE_CLASS: Final = r"\\[pP](?:\{\^?\w++\}|.)"
@@ -75,6 +78,8 @@ class _Part:
 @lru_cache(4)  # a rejected filter is parsed twice
 def estimate_work(pattern: str, limit: float) -> float:
     """Return the steps for any text, or infinity as soon as they exceed ``limit``."""
+    if len(pattern) <= _SHORT and pattern.isascii() and "{" not in pattern and r"\p" not in pattern.lower():
+        return _NODE_STEPS * len(pattern)  # the analysis would take longer than RE2
     steps = 0.0
     enclosing: list[tuple[_Part, _Part]] = []
     choice, sequence, last = _Part(), _Part(), _Part()

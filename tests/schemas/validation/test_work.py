@@ -123,6 +123,14 @@ def test_the_work_of_patterns_adds_up_whether_or_not_they_are_cached(form):
     assert decode(record(3), Limits(work=7_000)) == decode(record(3), NO_LIMITS)
 
 
+@pytest.mark.parametrize(
+    "pattern", ["z?" * 100, "." * 200, "(?:z" * 33 + ")?" * 33, "(" * 99 + "|" + ")" * 99, "|" * 200]
+)
+def test_the_length_of_a_short_pattern_stands_for_its_work(pattern):
+    analysed = estimate_work(pattern + "x{1}", math.inf)
+    assert estimate_work(pattern, math.inf) > analysed / 2
+
+
 def test_each_pattern_is_compiled_once(monkeypatch):
     compiled = record_calls(monkeypatch, cost, "compile_pattern")
     decode(costly.many_matches("once.{0,9}", 300))
