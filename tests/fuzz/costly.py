@@ -135,6 +135,7 @@ PATTERNS: dict[str, Family] = {
         nest(ELEMENT, {"op": "matches", "attribute": "a", "pattern": OPTIONAL * n}, "}", 2)
     ),
     "optional letters in a query": lambda n: query({"regexp": {"a": OPTIONAL * n}}),
+    "short patterns": lambda n: many_matches("z?" * 95, n),
     "repetitions": lambda n: matches("x{1,900}y{1,900}" * n),
     "exact repetitions": lambda n: matches("x{900}y{900}" * n),
     "Unicode classes": lambda n: matches(r"\pL" * n),
@@ -230,6 +231,14 @@ EVENTS: dict[str, Family] = {
     "elements far down": lambda n: Case(
         {"filter": "any a where (" * 8 + "b contains 'x'" + ")" * 8},
         nest('{"a":[', [{"b": w} for w in words(n // 20)] + [{}] * n, "]}", 8),
+    ),
+    "all fields at each level of elements": lambda n: Case(
+        {"filter": "any a where (* contains 'x' or " * 8 + "b = 1" + ")" * 8},
+        nest('{"a":[', [{word: "y"} for word in words(n)], "]}", 8),
+    ),
+    "all fields of an element far down": lambda n: Case(
+        {"filter": "any a where (" * 8 + "* contains 'x'" + ")" * 8},
+        nest('{"a":[', dict.fromkeys(words(n), "y"), "]}", 8),
     ),
 }
 

@@ -20,6 +20,7 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.name_table import find_name, seeded_table
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.byte_access import PADDING, copy_bytes, same_bytes
+from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.expression import SELF
@@ -88,8 +89,11 @@ class ElementTests:
     def _run(self, block: EventBlock, events: Int64s, results: Results) -> None:
         if self._uses_nodes and self._reads.paths <= block.paths:
             events = self._match_nodes(block, events, results)
-        if not len(events):
-            return
+        if len(events):
+            self._match_documents(block, events, results)
+
+    @no_garbage_collection()  # which would take half of the time for an event with many names
+    def _match_documents(self, block: EventBlock, events: Int64s, results: Results) -> None:
         owners: list[int] = []
         elements: list[Event] = []
         values = 0
