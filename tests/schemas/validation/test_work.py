@@ -1,5 +1,6 @@
 """Limits apply before or during the work on a record, and ``limits.work`` bounds what cannot be linear."""
 
+import math
 import tracemalloc
 
 import pytest
