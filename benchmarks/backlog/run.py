@@ -29,6 +29,7 @@ from benchmarks.backlog.patterns import MATCHING_SHARES, WIDE, OutputCheck, patt
 from benchmarks.backlog.streams_peer import peer_command
 from benchmarks.backlog.trial import EMPTY, STREAMS, WARM_UP_SECONDS, Effort, Row, Trial
 from benchmarks.formats.encodings import serving_schemas
+from benchmarks.formats.run import TITLES
 from benchmarks.harness.empty_pipeline import pipeline_command
 from benchmarks.harness.flights import RunningJob, flights, running_job, take_turns
 from benchmarks.harness.job import Command
@@ -63,7 +64,7 @@ def main(argv: Sequence[str] | None = None) -> None:
             rows.append(row)
             write_json(RESULTS / "backlog.json", {"processor": processor(), **effort._asdict(), "rows": rows})
         if own := rows[first:]:
-            print(format_table(own) if name == FLIGHTS else format_comparison(own))
+            print(format_table(own) if name == FLIGHTS else format_comparison(name, own))
 
 
 def measure_flights(contenders: Sequence[str], tops: Sequence[int], effort: Effort, console: Console) -> Iterator[Row]:
@@ -167,9 +168,15 @@ def format_table(rows: Sequence[Row]) -> str:
     return tables.format_figures(header, lines)
 
 
-def format_comparison(rows: Sequence[Row]) -> str:
+def describe_events(name: str, matches: float) -> str:
+    """Return the title of a workload of patterns, given its matches per event."""
+    events = f"Wide {TITLES[name.removeprefix('wide-')]}" if name in WIDE else "Small JSON"
+    return f"{events}, {format_rounded(matches)} matches each"
+
+
+def format_comparison(name: str, rows: Sequence[Row]) -> str:
     """Return the figures of one workload of patterns as a Markdown table."""
-    header = [f"{format_rounded(rows[0].matches)} matches per event", "Backlog, events/s", "p50, ms", "p99, ms"]
+    header = [describe_events(name, rows[0].matches), "Backlog, events/s", "p50, ms", "p99, ms"]
     header += ["Cold p50, ms", "After a pause, ms", "Idle, % of a core", "Start, s", "Memory, MB"]
     names = {STREAMS: "Kafka Streams"} | {mode: f"Tocsin, `{mode}`" for mode in MODES}
     lines = [

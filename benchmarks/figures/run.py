@@ -21,6 +21,7 @@ from benchmarks.alerts import costs
 from benchmarks.alerts.job import measure_job
 from benchmarks.alerts.state import measure_state
 from benchmarks.backlog import run as backlog
+from benchmarks.backlog.patterns import WIDE
 from benchmarks.backlog.trial import STREAMS, WARM_UP_SECONDS, Effort
 from benchmarks.bulk_load.run import Load, measure_load
 from benchmarks.churn import run as churn
@@ -50,9 +51,8 @@ MATCHING_ROUNDS = 9
 BUSY_PERCENT = 15
 
 PEER_ROUNDS = 5
-PEER_CONTENDERS = (STREAMS, "driver", "auto")
-PEER_BACKLOGS = {"many": 150_000, "few": 300_000}
-"""The events in a backlog of each workload. Both take about ten seconds."""
+PEER_BACKLOGS = {"many": 150_000, "few": 300_000} | dict.fromkeys(WIDE, 100_000)
+"""The events in a backlog of each workload. Each takes about ten seconds."""
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -191,8 +191,9 @@ def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
         if name not in figures.beside_peer:
             seconds = max(8 * scale, 1)
             sizes = Effort(round(100_000 * scale), round(events * scale), seconds, PEER_ROUNDS, _warm_up(scale))
-            figures.beside_peer[name] = list(backlog.measure_patterns(name, PEER_CONTENDERS, sizes, console))
-            yield f"the job beside its peer, with {name} matches"
+            contenders = [STREAMS, "driver"] if name in WIDE else [STREAMS, "driver", "auto"]
+            figures.beside_peer[name] = list(backlog.measure_patterns(name, contenders, sizes, console))
+            yield f"the job beside its peer, on the workload {name!r}"
 
 
 def _measure_under_updates(scale: float) -> Iterator[latency.Row]:

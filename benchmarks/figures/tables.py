@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from itertools import starmap
 from statistics import median
 
 from benchmarks.alerts.costs import format_present_costs
@@ -89,7 +90,7 @@ def format_sections(figures: Figures) -> dict[str, str]:
         "updates": _updates(figures),
         "one-subscriber": _one_subscriber(figures.library[ONE_SUBSCRIBER]),
         "job": backlog.format_table([figures.jobs[name] for name in JOBS]),
-        "job-peer": "\n".join(map(backlog.format_comparison, figures.beside_peer.values())),
+        "job-peer": "\n".join(starmap(backlog.format_comparison, figures.beside_peer.items())),
         "under-updates": _under_updates(figures.under_updates),
         "initial-load": _initial_load(figures),
         "alert-job": format_rounds(figures.alert_rounds),
@@ -228,17 +229,17 @@ def _headline_job(figures: Figures) -> str:
     names = {"driver": "Tocsin", STREAMS: "Kafka Streams"}
     lines = [
         [
-            format_rounded(row.matches),
+            backlog.describe_events(workload, row.matches) if contender == "driver" else "",
             name,
             *map(format_median, (row.events_per_second, row.p50)),
             *map(format_rounded, (row.start_seconds, row.megabytes)),
         ]
-        for rows in figures.beside_peer.values()
+        for workload, rows in figures.beside_peer.items()
         for contender, name in names.items()
         for row in rows
         if row.contender == contender
     ]
-    header = ["Matches per event", "System", "Backlog, events/s", "Median latency, ms", "Start, s", "Memory, MB"]
+    header = ["Events", "System", "Backlog, events/s", "Median latency, ms", "Start, s", "Memory, MB"]
     return format_figures(header, lines, labels=2)
 
 
