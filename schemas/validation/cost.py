@@ -19,7 +19,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextvars import ContextVar, Token
-from functools import lru_cache
 from typing import Any, Final
 
 from tocsin.schemas.bounded_cache import BoundedCache
@@ -52,6 +51,10 @@ _SIMPLIFY_PATTERNS: Final = "use fewer or shorter patterns, and replace long rep
 
 _program_sizes: Final = BoundedCache[str, int](2**23)
 """Validation asks for a size several times, and re2 caches only 128 patterns. The capacity is in characters."""
+
+_analysed_costs: Final = BoundedCache[str, float](2**23)
+_glob_regexes: Final = BoundedCache[tuple[str, bool], str](2**23)
+"""A filter is charged while it is parsed and again as a tree. Both of these take longer than RE2's compilation."""
 
 _ACTIVE: ContextVar[CostMeter | None] = ContextVar("cost_meter", default=None)
 
@@ -139,8 +142,7 @@ class CostMeter:
     def cost(self) -> float:
         """Return the cost of everything added so far."""
         for pattern, size in self._pending:
-            alive = count_partial_matches(pattern)
-            cost = _pattern_cost(size, size / _INSTRUCTIONS_PER_PARTIAL_MATCH if alive is None else min(alive, size))
+            cost = _analysed_costs.get(pattern) or _analyse_cost(pattern, size)
             self._patterns += cost
             self._worst_pattern = max(self._worst_pattern, (cost, pattern))
         self._pending.clear()
@@ -216,13 +218,22 @@ def _identity(leaf: Leaf) -> object:
         return id(leaf)
 
 
+def _analyse_cost(pattern: str, size: int) -> float:
+    alive = count_partial_matches(pattern)
+    cost = _pattern_cost(size, size / _INSTRUCTIONS_PER_PARTIAL_MATCH if alive is None else min(alive, size))
+    return _analysed_costs.put(pattern, cost, 100 + len(pattern))
+
+
 def _pattern_cost(size: int, partial_matches: float) -> float:
     return 1 + size / INSTRUCTIONS_PER_UNIT + PARTIAL_MATCH_COST * partial_matches
 
 
-@lru_cache(8)
 def regex_of(leaf: Matches | Glob) -> str:
     """Return the regular expression in the form in which it is matched, case-folded or not."""
     if isinstance(leaf, Matches):
         return leaf.pattern
-    return glob_ignoring_case(leaf.pattern)[0] if leaf.ignore_case else glob_regex(leaf.pattern)
+    key = leaf.pattern, leaf.ignore_case
+    if (regex := _glob_regexes.get(key)) is None:
+        regex = glob_ignoring_case(leaf.pattern)[0] if leaf.ignore_case else glob_regex(leaf.pattern)
+        _glob_regexes.put(key, regex, 100 + len(leaf.pattern) + len(regex))
+    return regex

@@ -147,6 +147,8 @@ def _characters(operator: Any, argument: Any) -> int:
     """Return the characters that one position accepts. Letters of either case and of any script count as a to z."""
     if operator is parser.ANY:
         return _EVERYTHING
+    if operator is parser.LITERAL:
+        return _literal_characters(argument)
     if operator is parser.NOT_LITERAL:
         operator, argument = parser.IN, [(parser.NEGATE, None), (parser.LITERAL, argument)]
     members = argument if operator is parser.IN else [(operator, argument)]
@@ -162,6 +164,11 @@ def _characters(operator: Any, argument: Any) -> int:
     accepted = _EVERYTHING & ~listed if members[0][0] is parser.NEGATE else listed | foreign
     letters = (accepted | accepted << _CASE_DISTANCE) & _LOWER
     return accepted | letters | letters >> _CASE_DISTANCE
+
+
+@lru_cache(maxsize=1024)
+def _literal_characters(code: int) -> int:
+    return _characters(parser.IN, [(parser.LITERAL, code)])
 
 
 @lru_cache(maxsize=1024)

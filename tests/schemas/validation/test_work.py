@@ -138,6 +138,14 @@ def test_each_pattern_is_compiled_once(monkeypatch):
     assert len(compiled) == 300
 
 
+def test_each_pattern_is_translated_and_analysed_once(monkeypatch):
+    translated = record_calls(monkeypatch, cost, "glob_regex")
+    analysed = record_calls(monkeypatch, cost, "count_partial_matches")
+    decode({"filter": " or ".join(f"a glob '{'analysed' * 20}?{n}'" for n in range(100))})
+    assert len(translated) == 100
+    assert len(analysed) == len(set(analysed)) > 50
+
+
 def test_the_leaves_inside_an_element_are_not_costed_before_their_depth_is_checked(monkeypatch):
     costed = record_calls(monkeypatch, cost, "_identity")
     assert verdict("elements beyond the limit", 10) == "expression.too_deep"
