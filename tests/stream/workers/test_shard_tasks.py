@@ -20,6 +20,7 @@ from tocsin.index.segments.shards import Shard
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Event
+from tocsin.stream.commit.task_report import reports_of
 from tocsin.stream.kafka.formats import pieces, rows
 from tocsin.stream.kafka.formats.decoding import Decoding, EventDecoder, event_decoder
 from tocsin.stream.kafka.formats.spool import SpoolPlan
@@ -223,3 +224,4 @@ def test_spark_plan_matches_unsharded_output_in_any_task_order(spark: SparkSessi
         assert output(answers) == expected
         assert rows.total_counts(answers).records == 120
         assert rows.total_counts(answers).matches == len(expected)
+        assert [report.records for report in reports_of(answers)] == [60] * 2 * tasks[1].shards

@@ -32,6 +32,7 @@ from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.queries.query_plans import QueryPlans
+from tocsin.stream.queries.shard_pass import _run_metered
 from tocsin.stream.state.startup.config_checks import notification_encoding
 from tocsin.stream.state.startup.preparation import Preparation
 from tocsin.stream.workers.indexer import IndexTask, write_shards
@@ -191,10 +192,11 @@ class Frame:
 
 def match_shards(frame, task, partitions, slots, finish, wrap=lambda function: function):
     """Stands for the two stages and the shuffle of `tocsin.stream.queries.shard_pass.match_shards`."""
-    first = [partial(shard_candidates, task, Shard(number, task.shards)) for number in range(task.shards)]
+    topics, shards = SourceTopics.of(task.topic), [Shard(number, task.shards) for number in range(task.shards)]
+    first = [partial(_run_metered, topics, partial(shard_candidates, task, shard)) for shard in shards]
     second = partial(merge_batches, task)
     if finish is not None:
-        first = [partial(keep_in_partition, SourceTopics.of(task.topic), function) for function in first]
+        first = [partial(keep_in_partition, topics, function) for function in first]
         second = partial(finish, partial(merge_unless_failed, second))
     found = pa.Table.from_batches([b for function in first for own in frame.inputs for b in function(iter(own))])
     ordered = found.sort_by([(name, "ascending" if up else "descending") for name, up in ORDER])
