@@ -6,7 +6,8 @@ import math
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _BLOCK_BYTES = 128
@@ -28,7 +29,7 @@ def digest_rows(rows: ByteRows, words: int) -> Int64s:
 
 
 @kernel
-def _digest_rows(data, offsets, state, block, digests):  # type: ignore[no-untyped-def]
+def _digest_rows(data: UInt8s, offsets: Offsets, state: UInt64s, block: UInt64s, digests: UInt64s) -> None:
     for row in range(len(digests)):
         for word in range(8):
             state[word] = _IV[word]
@@ -49,7 +50,7 @@ def _digest_rows(data, offsets, state, block, digests):  # type: ignore[no-untyp
 
 
 @inlined
-def _compress(m, done, is_last, h):  # type: ignore[no-untyped-def]
+def _compress(m: UInt64s, done: Int, is_last: Bool, h: UInt64s) -> None:
     v0, v1, v2, v3, v4, v5, v6, v7 = h[0], h[1], h[2], h[3], h[4], h[5], h[6], h[7]
     v8, v9, v10, v11 = _IV[0], _IV[1], _IV[2], _IV[3]
     v12, v13, v14, v15 = _IV[4] ^ np.uint64(done), _IV[5], ~_IV[6] if is_last else _IV[6], _IV[7]
@@ -67,7 +68,9 @@ def _compress(m, done, is_last, h):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _mix(a, b, c, d, x, y):  # type: ignore[no-untyped-def]
+def _mix(
+    a: np.uint64, b: np.uint64, c: np.uint64, d: np.uint64, x: np.uint64, y: np.uint64
+) -> tuple[np.uint64, np.uint64, np.uint64, np.uint64]:
     a = a + b + x
     d = _rotate(d ^ a, 32)
     c = c + d
@@ -79,5 +82,5 @@ def _mix(a, b, c, d, x, y):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _rotate(word, bits):  # type: ignore[no-untyped-def]
+def _rotate(word: np.uint64, bits: Int) -> np.uint64:
     return (word >> np.uint64(bits)) | (word << np.uint64(64 - bits))

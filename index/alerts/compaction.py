@@ -6,9 +6,10 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import Int64s, Tables
+from tocsin.index.alerts.layout import Tables
 from tocsin.index.alerts.storage import link_entries
 from tocsin.index.primitives.columns.slices import slice_indices
+from tocsin.index.primitives.jit.annotations import Int64s
 
 KEPT_SHARE = 0.875
 """Eviction leaves this share of the limit in use, so that its cost is spread over many new keys."""

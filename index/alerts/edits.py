@@ -10,9 +10,10 @@ from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.blake2 import digest_rows
 from tocsin.index.alerts.definitions import Definition, compile_policy
 from tocsin.index.alerts.keys import format_key
-from tocsin.index.alerts.layout import Int64s, Tables
+from tocsin.index.alerts.layout import Tables
 from tocsin.index.alerts.storage import rebuild_timers
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Int64s
 
 _RUN = at.OPEN | at.HAS_NOTIFIED
 

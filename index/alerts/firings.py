@@ -16,10 +16,11 @@ from tocsin.index.alerts.compaction import are_needed
 from tocsin.index.alerts.definitions import Definition, compile_policy
 from tocsin.index.alerts.keys import scatter_rows
 from tocsin.index.alerts.last_match import NO_PARTITION, decode_last_matches, stored_key
-from tocsin.index.alerts.layout import Int64s, Tables
+from tocsin.index.alerts.layout import Tables
 from tocsin.index.alerts.recipients import Recipients, is_foreign
 from tocsin.index.alerts.runs import factorize
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.schemas.records import AlertStatus
 
 STATUSES: tuple[AlertStatus, ...] = ("firing", "silent", "resolved")

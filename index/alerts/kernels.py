@@ -10,10 +10,10 @@ import numpy as np
 
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import NEVER, NONE
+from tocsin.index.alerts.layout import NEVER, NONE, Tables
 from tocsin.index.alerts.references import has_changed
 from tocsin.index.alerts.steady_runs import MIN_MEMBERS, continue_runs, skip_closed_runs
-from tocsin.index.alerts.steps import GROUP, SCORE, SLOT
+from tocsin.index.alerts.steps import GROUP, SCORE, SLOT, Groups
 from tocsin.index.alerts.storage import (
     bucket_of,
     deadline_of,
@@ -34,6 +34,7 @@ from tocsin.index.alerts.sums import add_to_sum, exceeds_limit, report_total
 from tocsin.index.alerts.value_texts import read_word
 from tocsin.index.alerts.windows import add_to_window, newest_time, trim_window
 from tocsin.index.engines.block.simd.prefetch import prefetch
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _AHEAD = 8
@@ -43,7 +44,7 @@ _SPREAD = 0x2545F4914F6CDD1D
 
 
 @kernel
-def apply_steps(groups, steps, start, tables):  # type: ignore[no-untyped-def]
+def apply_steps(groups: Groups, steps: Int64s, start: Int, tables: Tables) -> Int:
     """Apply the steps from ``start`` on, and return the first one that is left."""
     counters, done = tables.counters, start
     for step in range(start, len(steps)):
@@ -69,7 +70,7 @@ def apply_steps(groups, steps, start, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def fire_timers(tables):  # type: ignore[no-untyped-def]
+def fire_timers(tables: Tables) -> Bool:
     """Report the silences whose deadline the clock has reached, by deadline and entry. Return whether that was all.
 
     A match does not touch the heap, so an item can be earlier than its entry's deadline. It is then moved.
@@ -95,7 +96,7 @@ def fire_timers(tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _skip_steady_runs(groups, steps, step, tables):  # type: ignore[no-untyped-def]
+def _skip_steady_runs(groups: Groups, steps: Int64s, step: Int, tables: Tables) -> Int:
     slot, group = steps[step, SLOT], steps[step, GROUP]
     if groups.columns[col.SIZE, group] < MIN_MEMBERS or slot == NONE or tables.rules[slot, at.KIND] != at.FOLLOWS_RUNS:
         return step
@@ -105,20 +106,20 @@ def _skip_steady_runs(groups, steps, step, tables):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _prefetch_entries(groups, steps, step, tables):  # type: ignore[no-untyped-def]
+def _prefetch_entries(groups: Groups, steps: Int64s, step: Int, tables: Tables) -> None:
     far, near = step + 2 * _AHEAD, step + _AHEAD
     bucket = bucket_of(steps[far, SLOT], groups.digests[groups.columns[col.KEY, steps[far, GROUP]], 0], tables.buckets)
-    prefetch(tables.buckets, bucket)  # type: ignore[no-untyped-call]
+    prefetch(tables.buckets, bucket)
     bucket = bucket_of(
         steps[near, SLOT], groups.digests[groups.columns[col.KEY, steps[near, GROUP]], 0], tables.buckets
     )
     if tables.buckets[bucket] != NONE:
-        prefetch(tables.entries[tables.buckets[bucket]], 0)  # type: ignore[no-untyped-call]
-        prefetch(tables.entries[tables.buckets[bucket]], at.BLOB)  # type: ignore[no-untyped-call]
+        prefetch(tables.entries[tables.buckets[bucket]], 0)
+        prefetch(tables.entries[tables.buckets[bucket]], at.BLOB)
 
 
 @inlined
-def _apply_member(groups, group, role, slot, score, tables):  # type: ignore[no-untyped-def]
+def _apply_member(groups: Groups, group: Int, role: Int, slot: Int, score: Int, tables: Tables) -> None:
     key = groups.columns[col.KEY, group]
     low, high = groups.digests[key, 0], groups.digests[key, 1]
     if role == col.UNTIL:
@@ -136,7 +137,7 @@ def _apply_member(groups, group, role, slot, score, tables):  # type: ignore[no-
 
 
 @inlined
-def _match(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
+def _match(groups: Groups, group: Int, entry: Int, score: Int, tables: Tables) -> None:
     rules, entries, event = tables.rules, tables.entries, groups.owner[group]
     slot, time = entries[entry, at.SLOT], groups.events[col.TIME, event]
     entries[entry, at.TOUCHED] = groups.sequence[event]
@@ -161,7 +162,7 @@ def _match(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _is_due(groups, group, entry, time, tables):  # type: ignore[no-untyped-def]
+def _is_due(groups: Groups, group: Int, entry: Int, time: Int, tables: Tables) -> Bool:
     rules, entries = tables.rules, tables.entries
     slot = entries[entry, at.SLOT]
     kind = rules[slot, at.KIND]
@@ -187,7 +188,7 @@ def _is_due(groups, group, entry, time, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _notify(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
+def _notify(groups: Groups, group: Int, entry: Int, score: Int, tables: Tables) -> None:
     entries = tables.entries
     kind = tables.rules[entries[entry, at.SLOT], at.KIND]
     entries[entry, at.NOTIFIED] = groups.events[col.TIME, groups.owner[group]]
@@ -202,7 +203,7 @@ def _notify(groups, group, entry, score, tables):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _is_late(time, entry, tables):  # type: ignore[no-untyped-def]
+def _is_late(time: Int, entry: Int, tables: Tables) -> Bool:
     """Return whether an event is late, and count it if so."""
     newest = tables.entries[entry, at.NEWEST]
     if time >= newest - tables.counters[at.GRACE] or not has_current_rules(tables):
@@ -212,7 +213,7 @@ def _is_late(time, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _precedes_window(time, entry, tables):  # type: ignore[no-untyped-def]
+def _precedes_window(time: Int, entry: Int, tables: Tables) -> Bool:
     """Return whether an event is too old for its key's window, and count it as late if so."""
     newest, slot = newest_time(entry, tables), tables.entries[entry, at.SLOT]
     if time > newest - tables.rules[slot, at.WITHIN]:
@@ -222,14 +223,14 @@ def _precedes_window(time, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _count_late(newest, slot, tables):  # type: ignore[no-untyped-def]
+def _count_late(newest: Int, slot: Int, tables: Tables) -> None:
     tables.rules[slot, at.LATE] += 1
     tables.counters[at.ALL_LATE] += 1
     tables.counters[at.LATE_SLOT], tables.counters[at.LATE_BEFORE] = slot, newest
 
 
 @inlined
-def _touch(time, entry, tables):  # type: ignore[no-untyped-def]
+def _touch(time: Int, entry: Int, tables: Tables) -> None:
     entries = tables.entries
     expires = max(time, tables.counters[at.NOW]) + tables.rules[entries[entry, at.SLOT], at.LIFETIME]
     entries[entry, at.EXPIRES] = max(entries[entry, at.EXPIRES], expires)
@@ -237,7 +238,7 @@ def _touch(time, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _begin_incident(time, position, entry, tables):  # type: ignore[no-untyped-def]
+def _begin_incident(time: Int, position: Int, entry: Int, tables: Tables) -> None:
     """Derive an id from the subscription, the key and the beginning. It is odd, so 0 can stand for none."""
     mixed = tables.rules[tables.entries[entry, at.SLOT], at.ID_HASH] ^ tables.entries[entry, at.KEY_HIGH]
     for part in (time, position):
@@ -247,7 +248,7 @@ def _begin_incident(time, position, entry, tables):  # type: ignore[no-untyped-d
 
 
 @kernel
-def _open_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+def _open_run(groups: Groups, group: Int, entry: Int, tables: Tables) -> None:
     """Open a run unless it is open, and store its key. Release 0.2.0 stored none."""
     entries, event = tables.entries, groups.owner[group]
     if not entries[entry, at.FLAGS] & at.OPEN:
@@ -261,7 +262,7 @@ def _open_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _is_unmatched_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+def _is_unmatched_run(groups: Groups, group: Int, entry: Int, tables: Tables) -> Bool:
     """Return whether an entry has an open run that the event did not match."""
     return (
         tables.entries[entry, at.TOUCHED] != groups.sequence[groups.owner[group]]
@@ -271,7 +272,7 @@ def _is_unmatched_run(groups, group, entry, tables):  # type: ignore[no-untyped-
 
 
 @kernel
-def _end_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+def _end_run(groups: Groups, group: Int, entry: Int, tables: Tables) -> Bool:
     """End an open run unless the event is late, and return whether it has ended."""
     entries, rules, time = tables.entries, tables.rules, groups.events[col.TIME, groups.owner[group]]
     if _is_late(time, entry, tables):
@@ -290,7 +291,7 @@ def _end_run(groups, group, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _end_unmatched_runs(groups, group, tables):  # type: ignore[no-untyped-def]
+def _end_unmatched_runs(groups: Groups, group: Int, tables: Tables) -> Bool:
     """End the runs of a key that its event did not match, and unlink closed ones. Return False if the output is full.
 
     The call is then repeated, so a run for which the event is late is marked as touched, and counts it only once.
@@ -327,7 +328,7 @@ def _end_unmatched_runs(groups, group, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _observes(events, event, slot, rules):  # type: ignore[no-untyped-def]
+def _observes(events: Int64s, event: Int, slot: Int, rules: Int64s) -> Bool:
     """Return whether any event of a key can end a subscription's run, and this one was matched against it."""
     if rules[slot, at.HAS_UNTIL] or events[col.LOGGED, event] < rules[slot, at.SINCE]:
         return False
@@ -340,7 +341,7 @@ def _observes(events, event, slot, rules):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _break_silence(groups, group, entry, score, tables):  # type: ignore[no-untyped-def]
+def _break_silence(groups: Groups, group: Int, entry: Int, score: Int, tables: Tables) -> None:
     """Report a silence that ends with this match, and remember the match for the next one."""
     entries, time = tables.entries, groups.events[col.TIME, groups.owner[group]]
     slot, flags = entries[entry, at.SLOT], entries[entry, at.FLAGS]
@@ -363,7 +364,7 @@ def _break_silence(groups, group, entry, score, tables):  # type: ignore[no-unty
 
 
 @kernel
-def _expect(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+def _expect(groups: Groups, group: Int, entry: Int, tables: Tables) -> None:
     """Start the wait for a key, unless it is expected or silent already."""
     entries = tables.entries
     if not entries[entry, at.FLAGS] & (at.IS_EXPECTED | at.IS_SILENT):
@@ -377,7 +378,7 @@ def _expect(groups, group, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _arm(deadline, entry, tables):  # type: ignore[no-untyped-def]
+def _arm(deadline: Int, entry: Int, tables: Tables) -> None:
     entries = tables.entries
     entries[entry, at.DEADLINE] = max(entries[entry, at.DEADLINE], deadline)
     if not entries[entry, at.FLAGS] & at.ARMED:
@@ -386,7 +387,7 @@ def _arm(deadline, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _report_silence(group, entry, tables):  # type: ignore[no-untyped-def]
+def _report_silence(group: Int, entry: Int, tables: Tables) -> None:
     entries = tables.entries
     _begin_incident(entries[entry, at.DEADLINE], np.int64(0), entry, tables)
     emit(group, entry, at.SILENT, entries[entry, at.SCORE], entries[entry, at.BLOB], tables)

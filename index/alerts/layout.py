@@ -28,9 +28,8 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.index.primitives.jit.kernel import bundle
-
-Int64s = npt.NDArray[np.int64]
 
 FORMAT = 2
 """The version of this layout. Release 0.2.0 wrote format 1, which `tocsin.index.alerts.upgrade` converts."""

@@ -6,7 +6,7 @@ import numpy as np
 
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts.columns import WORD_BITS
-from tocsin.index.primitives.columns.byte_rows import Int64s
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 _SUBSCRIPTION, _SCORE, _MATCHES = range(3)
@@ -55,7 +55,16 @@ def pack_members(numbers: Int64s, starts: Int64s, groups: Int64s) -> Int64s:
 
 
 @kernel
-def _number(subscriptions, scores, counted, start, count, rows, buckets, numbers):  # type: ignore[no-untyped-def]
+def _number(
+    subscriptions: Int64s,
+    scores: Int64s,
+    counted: Int,
+    start: Int,
+    count: int,
+    rows: Int64s,
+    buckets: Int32s,
+    numbers: Int64s,
+) -> tuple[int, int]:
     """Number the pairs from ``start`` on until the rows are full. Return the first pair left, and the rows in use."""
     for pair in range(start, len(scores)):
         subscription, score = subscriptions[pair], scores[pair]
@@ -77,7 +86,7 @@ def _number(subscriptions, scores, counted, start, count, rows, buckets, numbers
 
 
 @kernel
-def _pack(numbers, starts, groups, words):  # type: ignore[no-untyped-def]
+def _pack(numbers: Int64s, starts: Int64s, groups: Int64s, words: Int64s) -> Int:
     used = 0
     for group in range(len(starts)):
         if groups[col.ROLE, group] == col.OBSERVED:

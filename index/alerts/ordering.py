@@ -8,17 +8,14 @@ outside a longest ascending subsequence of the partition, so choosing the wrong 
 from __future__ import annotations
 
 import numpy as np
-import numpy.typing as npt
 
-from tocsin.index.primitives.columns.byte_rows import Int64s
+from tocsin.index.primitives.jit.annotations import Bools, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
-
-Flags = npt.NDArray[np.bool_]
 
 _NONE = -1
 
 
-def find_strays(times: Int64s) -> Flags:
+def find_strays(times: Int64s) -> Bools:
     """Return which of one or more records are out of sequence. The last counts too, as nothing confirms its time."""
     is_stray = np.ones(len(times), np.bool_)
     _clear_longest_ascending(times, np.empty_like(times), np.empty_like(times), is_stray)
@@ -26,7 +23,7 @@ def find_strays(times: Int64s) -> Flags:
     return is_stray
 
 
-def keep_key_order(keys: Int64s, is_stray: Flags, times: Int64s) -> Int64s:
+def keep_key_order(keys: Int64s, is_stray: Bools, times: Int64s) -> Int64s:
     """Return times for some groups that ascend for each key. ``keys`` are hashes.
 
     A stray waits for no longer than the key's later groups. Then each group waits for the key's earlier ones.
@@ -40,7 +37,7 @@ def keep_key_order(keys: Int64s, is_stray: Flags, times: Int64s) -> Int64s:
 
 
 @kernel
-def _clear_longest_ascending(times, tails, previous, flags):  # type: ignore[no-untyped-def]
+def _clear_longest_ascending(times: Int64s, tails: Int64s, previous: Int64s, flags: Bools) -> None:
     """Patience sorting: ``tails[n]`` is the record with the earliest time that ends a subsequence of n + 1 records."""
     length = 0
     for record in range(len(times)):
@@ -61,7 +58,7 @@ def _clear_longest_ascending(times, tails, previous, flags):  # type: ignore[no-
 
 
 @kernel
-def _link_keys(keys, table, previous):  # type: ignore[no-untyped-def]
+def _link_keys(keys: Int64s, table: Int64s, previous: Int64s) -> None:
     """Find each group's predecessor with the same key. ``table`` is an empty hash table of 2**k places."""
     for group in range(len(keys)):
         place = keys[group] & (len(table) - 1)
@@ -71,7 +68,7 @@ def _link_keys(keys, table, previous):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _make_ascending(previous, is_stray, earliest, times):  # type: ignore[no-untyped-def]
+def _make_ascending(previous: Int64s, is_stray: Bools, earliest: Int64s, times: Int64s) -> None:
     for group in range(len(times) - 1, -1, -1):
         if is_stray[group]:
             times[group] = earliest[group]

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import BLOB_HEADER
+from tocsin.index.alerts.layout import BLOB_HEADER, Tables
 from tocsin.index.alerts.storage import is_blob_empty, store_text
 from tocsin.index.alerts.value_texts import read_word
+from tocsin.index.primitives.jit.annotations import Bool, Int
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.alerts.steps import Groups
 
 _ROUNDING = 2.0**-53
 """The relative error of rounding to a double."""
 
 
 @kernel
-def has_changed(groups, group, entry, tables):  # type: ignore[no-untyped-def]
+def has_changed(groups: Groups, group: Int, entry: Int, tables: Tables) -> Bool:
     """Compare a match with the reference. Both begin as `tocsin.index.alerts.operands.changed_data` writes them."""
     rules, slot, start = tables.rules, tables.entries[entry, at.SLOT], groups.data_offsets[group]
     if not is_blob_empty(entry, tables):
@@ -35,12 +41,12 @@ def has_changed(groups, group, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _error_of(double, remainder):  # type: ignore[no-untyped-def]
+def _error_of(double: float, remainder: Int) -> float:
     """Return how far a number can be from the decimal that it stands for. Integers are exact."""
     is_integer = remainder != 0 or (double == np.floor(double) and abs(double) <= 2.0**63)
     return 0.0 if is_integer else _ROUNDING * abs(double)
 
 
 @inlined
-def _to_double(bits):  # type: ignore[no-untyped-def]
+def _to_double(bits: Int) -> float:
     return np.int64(bits).view(np.float64)

@@ -26,6 +26,7 @@ from tocsin.index.alerts.recipients import Recipients, changes_recipient
 from tocsin.index.alerts.steps import Groups, unpack_steps
 from tocsin.index.alerts.stored_state import StoredState, decode_state, encode_state
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.index.segments.shards import id_hashes
 from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
 from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
@@ -138,7 +139,7 @@ class AlertState:
         slots = self._tables.counters[[at.LATE_SLOT, at.UNRELATED_SLOT, at.IGNORED_SLOT]]
         return [self._definitions[slot] for slot in slots]
 
-    def all_statistics(self) -> tuple[list[Definition | None], at.Int64s]:
+    def all_statistics(self) -> tuple[list[Definition | None], Int64s]:
         """Return a copy of each slot's subscription, and a row with the numbers of a ``tocsin.AlertCount``."""
         rules = self._tables.rules[: len(self._definitions)]
         rows, ignores = rules[:, _STATISTICS], np.isin(rules[:, at.KIND], (at.ADDS_AMOUNTS, at.COMPARES_VALUES))
@@ -227,7 +228,7 @@ class AlertState:
         """Move the clock back."""
         self._tables.counters[[at.CLOCK, at.NOW, at.NEXT_COMPACTION]] = clock
 
-    def process(self, batch: AlertBatch, order: at.Int64s | None = None) -> Iterator[Firings]:
+    def process(self, batch: AlertBatch, order: Int64s | None = None) -> Iterator[Firings]:
         """Apply the events in ``order``, by default all, and yield their alerts. Exhaust the iterator."""
         order = np.arange(batch.events.size) if order is None else order
         stored_keys = bounded_keys(batch.keys, batch.short_keys)

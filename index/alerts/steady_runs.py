@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import NONE
-from tocsin.index.alerts.steps import GROUP, SLOT
+from tocsin.index.alerts.layout import NONE, Tables
+from tocsin.index.alerts.steps import GROUP, SLOT, Groups
 from tocsin.index.alerts.storage import find_entry, note_match
+from tocsin.index.primitives.jit.annotations import Int, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 MIN_MEMBERS = 64
@@ -20,7 +21,7 @@ _STEADY = at.OPEN | at.HAS_NOTIFIED
 
 
 @kernel
-def continue_runs(groups, steps, start, tables):  # type: ignore[no-untyped-def]
+def continue_runs(groups: Groups, steps: Int64s, start: Int, tables: Tables) -> Int:
     """Apply a group's matches that only continue a run which has notified. Return the first other step."""
     entries, rules, buckets, counters = tables.entries, tables.rules, tables.buckets, tables.counters
     places, group, stop = tables.places, steps[start, GROUP], start
@@ -50,7 +51,7 @@ def continue_runs(groups, steps, start, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def skip_closed_runs(groups, steps, start, tables):  # type: ignore[no-untyped-def]
+def skip_closed_runs(groups: Groups, steps: Int64s, start: Int, tables: Tables) -> Int:
     """Skip a group's matches of ``until`` that have no run to end. Return the first other step."""
     entries, buckets, group = tables.entries, tables.buckets, steps[start, GROUP]
     key = groups.columns[col.KEY, group]

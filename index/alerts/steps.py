@@ -10,8 +10,9 @@ import numpy as np
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts.columns import WORD_BITS
 from tocsin.index.alerts.layout import NONE
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 
 STEPS_AT_ONCE = 1 << 15
@@ -70,7 +71,16 @@ def unpack_steps(groups: Groups, words: Int64s, slots: Int64s, scores: Int64s, o
 
 
 @kernel
-def _unpack(events, first_group, first_word, groups, words, slots, scores, steps):  # type: ignore[no-untyped-def]
+def _unpack(
+    events: Int64s,
+    first_group: Int64s,
+    first_word: Int64s,
+    groups: Int64s,
+    words: Int64s,
+    slots: Int64s,
+    scores: Int64s,
+    steps: Int64s,
+) -> None:
     step = 0
     for event in events:
         for group in range(first_group[event], first_group[event + 1]):

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE
+from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE, Tables
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 
 @kernel
-def link_entries(tables):  # type: ignore[no-untyped-def]
+def link_entries(tables: Tables) -> None:
     """Fill the empty hash tables and the heap from the entries."""
     entries = tables.entries
     for entry in range(tables.counters[at.ENTRIES]):
@@ -21,7 +22,7 @@ def link_entries(tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def rebuild_timers(tables):  # type: ignore[no-untyped-def]
+def rebuild_timers(tables: Tables) -> None:
     """Fill the heap from the entries."""
     tables.counters[at.TIMERS] = 0
     for entry in range(tables.counters[at.ENTRIES]):
@@ -33,13 +34,13 @@ def rebuild_timers(tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def bucket_of(slot, key_low, buckets):  # type: ignore[no-untyped-def]
+def bucket_of(slot: Int, key_low: Int, buckets: Int32s) -> Int:
     """Return the index into ``buckets`` for a subscription and a key. The buckets of one key are neighbours."""
     return (key_low + slot) & (len(buckets) - 1)
 
 
 @inlined
-def find_entry(slot, low, high, buckets, entries):  # type: ignore[no-untyped-def]
+def find_entry(slot: Int, low: Int, high: Int, buckets: Int32s, entries: Int64s) -> Int:
     """Return the entry of a subscription and a key, which may have expired, or `NONE`."""
     entry = buckets[bucket_of(slot, low, buckets)] + 0
     while entry != NONE and not (
@@ -50,7 +51,7 @@ def find_entry(slot, low, high, buckets, entries):  # type: ignore[no-untyped-de
 
 
 @inlined
-def find_or_add(slot, low, high, tables):  # type: ignore[no-untyped-def]
+def find_or_add(slot: Int, low: Int, high: Int, tables: Tables) -> Int:
     """Return the entry of a subscription and a key. One that has expired starts from nothing, like a new one."""
     entries, entry = tables.entries, find_entry(slot, low, high, tables.buckets, tables.entries)
     if entry == NONE:
@@ -69,7 +70,7 @@ def find_or_add(slot, low, high, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def has_expired(entry, tables):  # type: ignore[no-untyped-def]
+def has_expired(entry: Int, tables: Tables) -> Bool:
     """Return whether an entry is no longer needed. `tocsin.index.alerts.compaction.are_needed` has the same rule."""
     entries, clock = tables.entries, tables.counters[at.CLOCK]
     if entries[entry, at.EXPIRES] > clock or entries[entry, at.FLAGS] & at.ARMED:
@@ -79,13 +80,13 @@ def has_expired(entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def has_current_rules(tables):  # type: ignore[no-untyped-def]
+def has_current_rules(tables: Tables) -> Bool:
     """Return False while a round of release 0.2.0 is replayed."""
     return tables.counters[at.RULES] != at.FIRST_RULES
 
 
 @inlined
-def link_run(entry, tables):  # type: ignore[no-untyped-def]
+def link_run(entry: Int, tables: Tables) -> None:
     """Put an entry into the chain of its key, unless it is still there."""
     entries = tables.entries
     if not entries[entry, at.FLAGS] & at.IS_LINKED:
@@ -95,7 +96,7 @@ def link_run(entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def allocate_blob(capacity, entry, tables):  # type: ignore[no-untyped-def]
+def allocate_blob(capacity: Int, entry: Int, tables: Tables) -> Int:
     """Give an entry a new, empty blob and return it. Its old one stays as it is until the next compaction."""
     blob = tables.entries[entry, at.BLOB] = tables.counters[at.WORDS]
     tables.counters[at.WORDS] += BLOB_HEADER + capacity
@@ -104,20 +105,20 @@ def allocate_blob(capacity, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def is_blob_empty(entry, tables):  # type: ignore[no-untyped-def]
+def is_blob_empty(entry: Int, tables: Tables) -> Bool:
     """Return whether an entry has no blob, or one without content."""
     return tables.entries[entry, at.BLOB] == NONE or tables.arena[tables.entries[entry, at.BLOB] + 1] == 0
 
 
 @inlined
-def empty_blob(entry, tables):  # type: ignore[no-untyped-def]
+def empty_blob(entry: Int, tables: Tables) -> None:
     """Discard the content of an entry's blob."""
     if tables.entries[entry, at.BLOB] != NONE:
         tables.arena[tables.entries[entry, at.BLOB] + 1] = 0
 
 
 @kernel
-def store_text(data, offsets, row, keeps_old, entry, tables):  # type: ignore[no-untyped-def]
+def store_text(data: UInt8s, offsets: Int64s, row: Int, keeps_old: Bool, entry: Int, tables: Tables) -> None:
     """Make a row of a column an entry's text. Set ``keeps_old`` if the output refers to the present one."""
     start, size, blob = offsets[row], offsets[row + 1] - offsets[row], tables.entries[entry, at.BLOB]
     length = 1 + (size + 7) // 8
@@ -129,14 +130,14 @@ def store_text(data, offsets, row, keeps_old, entry, tables):  # type: ignore[no
 
 
 @inlined
-def note_match(place, entry, places):  # type: ignore[no-untyped-def]
+def note_match(place: Int, entry: Int, places: Int64s) -> None:
     """Let an entry's next alerts go to the version of its subscription that was in effect at a place in the log."""
     if len(places):
         places[entry] = place
 
 
 @inlined
-def emit(group, entry, status, score, blob, tables):  # type: ignore[no-untyped-def]
+def emit(group: Int, entry: Int, status: Int, score: Int, blob: Int, tables: Tables) -> None:
     """Append an alert to the output."""
     output, row, slot = tables.output, tables.counters[at.OUTPUTS], tables.entries[entry, at.SLOT]
     output[row, at.OUT_GROUP], output[row, at.OUT_SLOT], output[row, at.OUT_STATUS] = group, slot, status
@@ -149,7 +150,7 @@ def emit(group, entry, status, score, blob, tables):  # type: ignore[no-untyped-
 
 
 @inlined
-def deadline_of(entry, tables):  # type: ignore[no-untyped-def]
+def deadline_of(entry: Int, tables: Tables) -> Int:
     """Return the deadline of an `ARMED` entry. No wait begins before the validity period."""
     slot, deadline = tables.entries[entry, at.SLOT], tables.entries[entry, at.DEADLINE]
     earliest = tables.rules[slot, at.NOT_BEFORE] + tables.rules[slot, at.SILENCE]
@@ -157,7 +158,7 @@ def deadline_of(entry, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def push_timer(deadline, entry, tables):  # type: ignore[no-untyped-def]
+def push_timer(deadline: Int, entry: Int, tables: Tables) -> None:
     """Add an item to the heap."""
     timers, place = tables.timers, tables.counters[at.TIMERS]
     tables.counters[at.TIMERS] += 1
@@ -169,7 +170,7 @@ def push_timer(deadline, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def replace_first_timer(deadline, entry, tables):  # type: ignore[no-untyped-def]
+def replace_first_timer(deadline: Int, entry: Int, tables: Tables) -> None:
     """Replace the earliest item of the heap."""
     timers, count = tables.timers, tables.counters[at.TIMERS]
     place, child = 0, 1
@@ -184,5 +185,5 @@ def replace_first_timer(deadline, entry, tables):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _precedes(deadline, entry, timers, place):  # type: ignore[no-untyped-def]
+def _precedes(deadline: Int, entry: Int, timers: Int64s, place: Int) -> Bool:
     return deadline < timers[place, 0] or (deadline == timers[place, 0] and entry < timers[place, 1])

@@ -11,9 +11,10 @@ The first word of an amount is at most a million, so a total overflows only beyo
 from __future__ import annotations
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import AMOUNT_BASE, AMOUNT_WORDS, BLOB_HEADER, NONE
+from tocsin.index.alerts.layout import AMOUNT_BASE, AMOUNT_WORDS, BLOB_HEADER, NONE, Tables
 from tocsin.index.alerts.storage import allocate_blob
 from tocsin.index.alerts.value_texts import read_word
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.alerts import MAX_SUM_TIMES, SUM_INTERVALS
 
@@ -26,7 +27,7 @@ _MOST_WORDS = AMOUNT_WORDS + _CELL * (MAX_SUM_TIMES + 1)
 
 
 @kernel
-def add_to_sum(data, start, time, entry, tables):  # type: ignore[no-untyped-def]
+def add_to_sum(data: UInt8s, start: Int, time: Int, entry: Int, tables: Tables) -> None:
     """Add the amount at ``start`` of the data. Its time must not precede the window."""
     arena, within = tables.arena, tables.rules[tables.entries[entry, at.SLOT], at.WITHIN]
     blob = _make_room(entry, tables)
@@ -39,7 +40,7 @@ def add_to_sum(data, start, time, entry, tables):  # type: ignore[no-untyped-def
 
 
 @inlined
-def exceeds_limit(entry, tables):  # type: ignore[no-untyped-def]
+def exceeds_limit(entry: Int, tables: Tables) -> Bool:
     """Return whether the total is above ``over``, which is at most `AMOUNT_BASE`."""
     arena, slot, total = tables.arena, tables.entries[entry, at.SLOT], tables.entries[entry, at.BLOB] + BLOB_HEADER
     excess = min(arena[total], 2) * AMOUNT_BASE + arena[total + 1] - tables.rules[slot, at.OVER_WHOLE]
@@ -47,7 +48,7 @@ def exceeds_limit(entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def report_total(entry, tables):  # type: ignore[no-untyped-def]
+def report_total(entry: Int, tables: Tables) -> None:
     """Copy the total to the last alert of the output."""
     row, total = tables.counters[at.OUTPUTS] - 1, tables.entries[entry, at.BLOB] + BLOB_HEADER
     for word in range(AMOUNT_WORDS):
@@ -55,7 +56,7 @@ def report_total(entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _make_room(entry, tables):  # type: ignore[no-untyped-def]
+def _make_room(entry: Int, tables: Tables) -> Int:
     """Return the entry's blob, with a total and with room for one more cell."""
     arena, blob = tables.arena, tables.entries[entry, at.BLOB]
     old, length = blob, 0 if blob == NONE else arena[blob + 1]
@@ -69,7 +70,7 @@ def _make_room(entry, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _find_or_insert(time, blob, arena):  # type: ignore[no-untyped-def]
+def _find_or_insert(time: Int, blob: Int, arena: Int64s) -> Int:
     """Return the cell of a time. The search starts at the end, where events in order belong."""
     first, stop = blob + _FIRST_CELL, blob + BLOB_HEADER + arena[blob + 1]
     cell = stop
@@ -85,7 +86,7 @@ def _find_or_insert(time, blob, arena):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _trim(within, blob, arena):  # type: ignore[no-untyped-def]
+def _trim(within: Int, blob: Int, arena: Int64s) -> None:
     """Drop the cells at or before the newest time minus ``within``."""
     first, stop = blob + _FIRST_CELL, blob + BLOB_HEADER + arena[blob + 1]
     kept = first
@@ -98,7 +99,7 @@ def _trim(within, blob, arena):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _merge_times(interval, blob, arena):  # type: ignore[no-untyped-def]
+def _merge_times(interval: Int, blob: Int, arena: Int64s) -> None:
     """Merge the cells of each interval at the newest of their times, so that no amount leaves the window early."""
     last = blob + _FIRST_CELL
     for cell in range(last + _CELL, blob + BLOB_HEADER + arena[blob + 1], _CELL):
@@ -112,7 +113,7 @@ def _merge_times(interval, blob, arena):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _add(high, whole, fraction, place, arena):  # type: ignore[no-untyped-def]
+def _add(high: Int, whole: Int, fraction: Int, place: Int, arena: Int64s) -> None:
     """Add three digits to an amount. They may be negative, because floor division also borrows."""
     fraction += arena[place + 2]
     whole += arena[place + 1] + fraction // AMOUNT_BASE
@@ -121,11 +122,11 @@ def _add(high, whole, fraction, place, arena):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _clear(place, arena):  # type: ignore[no-untyped-def]
+def _clear(place: Int, arena: Int64s) -> None:
     arena[place] = arena[place + 1] = arena[place + 2] = 0
 
 
 @inlined
-def _copy(source, target, words, arena):  # type: ignore[no-untyped-def]
+def _copy(source: Int, target: Int, words: Int, arena: Int64s) -> None:
     for word in range(words):
         arena[target + word] = arena[source + word]

@@ -13,9 +13,9 @@ from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.builder import Group, batch_of
 from tocsin.index.alerts.definitions import DEFINED_COLUMNS, Definition, defined_row
 from tocsin.index.alerts.last_match import Origin, encode_last_match, events_of
-from tocsin.index.alerts.layout import Int64s
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import slice_indices
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.index.segments.shards import id_hashes
 from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
 

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.events.block_arrays import BlockArrays
 
 ABSENT, SEVERAL = -1, -2
 
@@ -15,7 +21,9 @@ _STRING, _INTEGER, _QUOTE, _BACKSLASH, _SPACE, _ZERO = b'si"\\ 0'
 
 
 @kernel
-def find_values(block, attribute, rows, code_of_term, codes, terms):  # type: ignore[no-untyped-def]
+def find_values(
+    block: BlockArrays, attribute: Int, rows: Int64s, code_of_term: Int64s, codes: Int64s, terms: Int64s
+) -> Int:
     """Number the distinct values that an attribute has in some events of a `BlockArrays`, and return their count.
 
     ``codes`` gets each row's number, `ABSENT` or `SEVERAL`, and ``terms`` each number's term. ``code_of_term`` must be
@@ -35,7 +43,7 @@ def find_values(block, attribute, rows, code_of_term, codes, terms):  # type: ig
 
 
 @kernel
-def write_texts(block, terms, text, offsets):  # type: ignore[no-untyped-def]
+def write_texts(block: BlockArrays, terms: Int64s, text: UInt8s, offsets: Int64s) -> None:
     """Write the terms as rows of JSON. Only natural numbers and strings without escapes get one that is not empty."""
     offsets[0] = 0
     for place in range(len(terms)):
@@ -48,7 +56,7 @@ def write_texts(block, terms, text, offsets):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def combine_masks(block, masks, combined):  # type: ignore[no-untyped-def]
+def combine_masks(block: BlockArrays, masks: Int64s, combined: Int64s) -> None:
     """Give each event the union of the masks of its attributes."""
     for event in range(len(combined)):
         mask = 0
@@ -58,7 +66,7 @@ def combine_masks(block, masks, combined):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def read_word(data, start):  # type: ignore[no-untyped-def]
+def read_word(data: UInt8s, start: Int) -> Int:
     """Return eight bytes as a little-endian integer."""
     word = np.int64(0)
     for place in range(8):
@@ -67,7 +75,7 @@ def read_word(data, start):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _write_string(data, start, stop, text, end):  # type: ignore[no-untyped-def]
+def _write_string(data: UInt8s, start: Int, stop: Int, text: UInt8s, end: Int) -> Int:
     for place in range(start, stop):
         byte = data[place]
         if (byte < _SPACE) | (byte == _QUOTE) | (byte == _BACKSLASH):
@@ -78,7 +86,7 @@ def _write_string(data, start, stop, text, end):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _write_natural(number, text, end):  # type: ignore[no-untyped-def]
+def _write_natural(number: Int, text: UInt8s, end: Int) -> Int:
     if number < 0:
         return end
     digits, rest = 1, number // 10

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE
+from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE, Tables
 from tocsin.index.alerts.storage import allocate_blob, is_blob_empty
+from tocsin.index.primitives.jit.annotations import Int, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 
 @kernel
-def add_to_window(value, time, entry, tables):  # type: ignore[no-untyped-def]
+def add_to_window(value: Int, time: Int, entry: Int, tables: Tables) -> None:
     """Keep the newest time of the ``count`` newest values. Older values cannot decide whether a match is due."""
     arena, blob, slot = tables.arena, tables.entries[entry, at.BLOB], tables.entries[entry, at.SLOT]
     most, length = 2 * tables.rules[slot, at.COUNT], 0 if blob == NONE else arena[blob + 1]
@@ -36,7 +37,7 @@ def add_to_window(value, time, entry, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def trim_window(blob, within, arena):  # type: ignore[no-untyped-def]
+def trim_window(blob: Int, within: Int, arena: Int64s) -> Int:
     """Drop the times at or before the newest one minus ``within``, and return how many remain."""
     if blob == NONE or not arena[blob + 1]:
         return 0
@@ -50,14 +51,14 @@ def trim_window(blob, within, arena):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def newest_time(entry, tables):  # type: ignore[no-untyped-def]
+def newest_time(entry: Int, tables: Tables) -> Int:
     """Return the time at which a window ends, or `NEVER` if it is empty. A sum's blob ends with that time too."""
     blob = tables.entries[entry, at.BLOB]
     return NEVER if is_blob_empty(entry, tables) else tables.arena[blob + BLOB_HEADER + tables.arena[blob + 1] - 1]
 
 
 @inlined
-def _move_up(value, time, free, stop, arena):  # type: ignore[no-untyped-def]
+def _move_up(value: Int, time: Int, free: Int, stop: Int, arena: Int64s) -> None:
     """Insert a pair at or after a free place."""
     while free + 2 < stop and arena[free + 3] < time:
         arena[free], arena[free + 1] = arena[free + 2], arena[free + 3]
@@ -66,7 +67,7 @@ def _move_up(value, time, free, stop, arena):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _move_down(value, time, free, first, arena):  # type: ignore[no-untyped-def]
+def _move_down(value: Int, time: Int, free: Int, first: Int, arena: Int64s) -> None:
     """Insert a pair at or before a free place."""
     while free > first and arena[free - 1] > time:
         arena[free], arena[free + 1] = arena[free - 2], arena[free - 1]

@@ -12,8 +12,8 @@ import msgspec
 import numpy as np
 
 from tocsin.index.api.results import Match
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s
 from tocsin.index.primitives.jit.addresses import DONE, view_bytes
+from tocsin.index.primitives.jit.annotations import Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.search.query import ROWS, SIDE, Columns, Results
@@ -73,7 +73,7 @@ def read_matches(results: Results, columns: Columns) -> list[list[Match]]:
 
 
 @kernel
-def write_matches(results, columns, output):  # type: ignore[no-untyped-def]
+def write_matches(results: Results, columns: Columns, output: MatchText) -> Int:
     """Write an array of each event's matches, if it is sure to fit.
 
     Each item is followed by a comma, which the end of its array overwrites.
@@ -99,14 +99,14 @@ def write_matches(results, columns, output):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _write(data, text, n):  # type: ignore[no-untyped-def]
+def _write(data: UInt8s, text: UInt8s, n: Int) -> Int:
     for i in range(len(data)):
         text[n + i] = data[i]
     return n + len(data)
 
 
 @inlined
-def _write_escaped(data, text, n):  # type: ignore[no-untyped-def]
+def _write_escaped(data: UInt8s, text: UInt8s, n: Int) -> Int:
     for byte in data:
         if (byte < _SPACE) | (byte == _QUOTE) | (byte == _BACKSLASH):
             n = _write(_ESCAPE, text, n) + 2
@@ -117,7 +117,7 @@ def _write_escaped(data, text, n):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _write_score(score, text, n):  # type: ignore[no-untyped-def]
+def _write_score(score: Int, text: UInt8s, n: Int) -> Int:
     """Write the exact decimal form of a fixed-point score, which exists because its scale is a power of two."""
     if score < 0:
         text[n], n = _MINUS, n + 1

@@ -8,13 +8,13 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.contract.form import CONTAINS, IN, OUTSIDE, WEIGHTED, Form
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.distinct_rows import sorted_distinct
 from tocsin.index.primitives.columns.joined_rows import Lookup
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
 from tocsin.index.primitives.columns.value_rows import value_rows
+from tocsin.index.primitives.jit.annotations import Bools, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _MIX = 0x9E3779B97F4A7C15
@@ -212,11 +212,18 @@ def _renumber(argument: Int32s, position: npt.NDArray[np.integer], first_node: i
 
 
 @kernel
-def _intern(source, slots, scratch, conjunct, target, is_used):  # type: ignore[no-untyped-def]
+def _intern(
+    source: tuple[UInt8s, Int64s, Int32s],
+    slots: Int32s,
+    scratch: Int32s,
+    conjunct: Int32s,
+    target: tuple[UInt8s, Int64s, Int32s],
+    is_used: Bools,
+) -> Int:
     """Copy the distinct nodes that ``conjunct`` reaches in post-order, renumber ``conjunct``, and return their number.
 
-    ``source`` and ``target`` are the node arrays of a `Form`. ``slots`` (int32, a power of two long) and ``scratch``
-    (int32 [3, nodes]) are all -1. ``is_used`` (bool [values]) is set for each value that a copied node has.
+    ``source`` and ``target`` are the node arrays of a `Form`. ``slots`` (a power of two long) and ``scratch``
+    [3, nodes] are all -1. ``is_used`` [values] is set for each value that a copied node has.
     """
     kind, start, argument = source
     number, visited, stack = scratch[0], scratch[1], scratch[2]
@@ -244,7 +251,9 @@ def _intern(source, slots, scratch, conjunct, target, is_used):  # type: ignore[
 
 
 @inlined
-def _add(own_kind, own, number, count, slots, target):  # type: ignore[no-untyped-def]
+def _add(
+    own_kind: np.uint8, own: Int32s, number: Int32s, count: Int, slots: Int32s, target: tuple[UInt8s, Int64s, Int32s]
+) -> Int:
     """Write a node as number ``count``. Return that, or the number of an equal node. ``slots`` is at most half full."""
     kind, start, argument = target
     begin, size = start[count], len(own)

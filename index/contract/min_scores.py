@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.contract.matches import Matches
-from tocsin.index.primitives.columns.slices import Int64s
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 NO_MIN_SCORE = np.iinfo(np.int64).min
@@ -48,11 +48,20 @@ class MinScores:
 
 
 @kernel
-def _merge(top, begin, points, more_begin, more, starts, best, floor):  # type: ignore[no-untyped-def]
-    """Merge two descending score lists per event, keep the top k, and update ``floor`` (int64 [events]).
+def _merge(
+    top: Int32s,
+    begin: Int64s,
+    points: Int64s,
+    more_begin: Int64s,
+    more: Int64s,
+    starts: Int64s,
+    best: Int64s,
+    floor: Int64s,
+) -> None:
+    """Merge two descending score lists per event, keep the top k, and update ``floor`` [events].
 
     The inputs (``begin``, ``points``) and (``more_begin``, ``more``) and the output (``starts``, ``best``) are pairs of
-    int64 offsets [events + 1] and int64 scores.
+    offsets [events + 1] and scores.
     """
     place = starts[0] = 0
     for event in range(len(top)):

@@ -6,10 +6,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tocsin.index.events.block_arrays import ATTRIBUTES
+from tocsin.index.events.block_arrays import ATTRIBUTES, BlockArrays
 from tocsin.index.primitives.columns.byte_access import PADDING, same_bytes
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.terms import value_bytes
+from tocsin.index.primitives.jit.annotations import Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined
 
 
@@ -20,7 +21,7 @@ def padded_keys(names: Sequence[str]) -> ByteRows:
 
 
 @inlined
-def find_attribute(block, keys, start, stop):  # type: ignore[no-untyped-def]
+def find_attribute(block: BlockArrays, keys: UInt8s, start: Int, stop: Int) -> Int:
     """Return the index in `BlockArrays` of the attribute whose name is ``keys[start:stop]``, or -1."""
     for attribute in range(block.counts[ATTRIBUTES]):
         own = block.name_offsets[attribute]

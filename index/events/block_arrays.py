@@ -7,9 +7,8 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle
 
 UNKNOWN, END, ARRAY, OBJECT, NULL = range(-7, -2)

@@ -13,12 +13,10 @@ import numpy.typing as npt
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.value_rows import value_rows
+from tocsin.index.primitives.jit.annotations import Float64s, Int32s
 from tocsin.index.primitives.text.division import divide_words
 from tocsin.index.primitives.text.spans import KIND_BYTES
 from tocsin.index.primitives.text.tokeniser import join_words
-
-Int32s = npt.NDArray[np.int32]
-Float64s = npt.NDArray[np.float64]
 
 
 class Entries(NamedTuple):

@@ -21,6 +21,7 @@ from tocsin.index.primitives.columns.memory_budget import charge
 from tocsin.index.primitives.columns.numbers import NumberPairs
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.value_rows import number_rows
+from tocsin.index.primitives.jit.annotations import Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.values import Value
 
@@ -187,10 +188,12 @@ def _merge_entries(
 
 
 @kernel
-def _scatter(event, place, weight, first, cursor, out_term, out_weight):  # type: ignore[no-untyped-def]
-    """Append each entry to its event's slice of the output and advance ``cursor`` (int64 [events]).
+def _scatter(
+    event: Int32s, place: Int32s, weight: Float64s, first: Int, cursor: Int64s, out_term: Int32s, out_weight: Float64s
+) -> None:
+    """Append each entry to its event's slice of the output and advance ``cursor`` [events].
 
-    ``event``, ``place`` (int32) and ``weight`` (float64) have shape [entries]. The term written is ``first + place``.
+    ``event``, ``place`` and ``weight`` have shape [entries]. The term written is ``first + place``.
     """
     for i in range(len(event)):
         to = cursor[event[i]]

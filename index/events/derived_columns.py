@@ -6,7 +6,6 @@ import secrets
 from collections.abc import Iterable, Iterator, Sequence
 
 import numpy as np
-import numpy.typing as npt
 
 from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.derivations import Family
@@ -21,15 +20,12 @@ from tocsin.index.events.zoned_parts import read_zoned_parts
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.memory_budget import charge
 from tocsin.index.primitives.columns.slices import slice_indices
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int, Int32s, Int64s, UInt8s, UInt64s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.expression import COUNT
 from tocsin.schemas.functions.derived import FUNCTIONS
 from tocsin.schemas.functions.pairs import ARITHMETIC
 from tocsin.schemas.semantics.logic.attribute_names import ELAPSED, count_path
-
-Int32s = npt.NDArray[np.int32]
-Int64s = npt.NDArray[np.int64]
-Float64s = npt.NDArray[np.float64]
 
 _TILE = 1 << 17
 """Number of results computed at a time, chosen to fit in the CPU cache."""
@@ -176,13 +172,22 @@ def _map_entries(place: Int32s, count: int, entries: Entries) -> Entries:
 
 
 @kernel
-def _intern(  # type: ignore[no-untyped-def]
-    kind, content, bits, multiplier, shift, slots, place, new_whole, new_content, new_row
-):
+def _intern(
+    kind: UInt8s,
+    content: Int64s,
+    bits: UInt64s,
+    multiplier: np.uint64,
+    shift: Int,
+    slots: Int32s,
+    place: Int32s,
+    new_whole: Bools,
+    new_content: Int64s,
+    new_row: Int32s,
+) -> Int:
     """Deduplicate each row of ``kind`` and ``content`` [members, values]; return the number of distinct results.
 
-    ``slots`` (int32 [2**k]) is a linear-probing hash table. Slots filled by an earlier row count as free, so the table
-    never needs clearing. ``place`` (int32 [members, values]) and the ``new_*`` arrays are outputs.
+    ``slots`` [2**k] is a linear-probing hash table. Slots filled by an earlier row count as free, so the table
+    never needs clearing. ``place`` [members, values] and the ``new_*`` arrays are outputs.
     """
     n, mask = 0, len(slots) - 1
     for i in range(len(kind)):
@@ -205,10 +210,19 @@ def _intern(  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _fill_entries(place, event, source, weight, last, new_event, new_place, new_weight):  # type: ignore[no-untyped-def]
+def _fill_entries(
+    place: Int32s,
+    event: Int32s,
+    source: Int32s,
+    weight: Float64s,
+    last: Int32s,
+    new_event: Int32s,
+    new_place: Int32s,
+    new_weight: Float64s,
+) -> Int:
     """Write the mapped entries to the ``new_*`` arrays, merging duplicates within an event; return their number.
 
-    ``place`` is int32 [members, values]. ``last`` (int32 [derived values], initially -1) holds the latest output entry
+    ``place`` is [members, values]. ``last`` [derived values] (initially -1) holds the latest output entry
     of each derived value. Each derived value belongs to a single member.
     """
     n = 0

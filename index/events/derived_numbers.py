@@ -14,6 +14,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.exact_numbers import INT64_END, ExactNumbers
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Float64s, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.functions.derived import derived_values
 from tocsin.schemas.values import INT64_MIN, MAX_EXACT_INTEGER
@@ -66,7 +67,7 @@ def numeric_results(function: str, operands: ExactNumbers, values: ExactNumbers)
     return NumericResults(kind, content)
 
 
-def _arrays(numbers: ExactNumbers) -> tuple[npt.NDArray[np.generic], ...]:
+def _arrays(numbers: ExactNumbers) -> tuple[Bools, Int64s, Float64s]:
     return numbers.whole, numbers.content, numbers.double
 
 
@@ -88,13 +89,22 @@ def _compute_undecided(
 
 
 @kernel
-def _fill(  # type: ignore[no-untyped-def]
-    function, operand_whole, operand_integer, operand_double, whole, integer, double, kind, as_integer, as_double
-):
+def _fill(
+    function: Int,
+    operand_whole: Bools,
+    operand_integer: Int64s,
+    operand_double: Float64s,
+    whole: Bools,
+    integer: Int64s,
+    double: Float64s,
+    kind: UInt8s,
+    as_integer: Int64s,
+    as_double: Float64s,
+) -> Int:
     """Compute all results and return how many are `UNDECIDED`.
 
     The ``operand_*`` arrays [args] and ``whole``, ``integer``, ``double`` [values] are the views of two `ExactNumbers`.
-    ``kind`` is uint8 [args, values]. ``as_integer`` and ``as_double`` are int64 and float64 views of one output array.
+    ``kind`` is [args, values]. ``as_integer`` and ``as_double`` are views of one output array.
     """
     undecided = 0
     for i in range(len(operand_whole)):
@@ -115,7 +125,9 @@ def _fill(  # type: ignore[no-untyped-def]
 
 
 @inlined
-def apply_binary(function, x_whole, x_integer, x_double, y_whole, y_integer, y_double):  # type: ignore[no-untyped-def]
+def apply_binary(
+    function: Int, x_whole: Bool, x_integer: Int, x_double: float, y_whole: Bool, y_integer: Int, y_double: float
+) -> tuple[Int, Int, float]:
     """Return a result as (kind, integer, double). The second number is finite, and not 0 if it is a divisor."""
     if x_whole and y_whole:
         return _of_integers(function, x_integer, y_integer)
@@ -123,12 +135,12 @@ def apply_binary(function, x_whole, x_integer, x_double, y_whole, y_integer, y_d
 
 
 @inlined
-def _is_exact(integer):  # type: ignore[no-untyped-def]
+def _is_exact(integer: Int) -> Bool:
     return -MAX_EXACT_INTEGER <= integer <= MAX_EXACT_INTEGER
 
 
 @inlined
-def _canonical(x):  # type: ignore[no-untyped-def]
+def _canonical(x: float) -> tuple[Int, Int, float]:
     """Return a double in canonical form, as (kind, integer, double)."""
     if -INT64_END <= x < INT64_END and np.floor(x) == x:
         return WHOLE, np.int64(x), 0.0
@@ -136,7 +148,7 @@ def _canonical(x):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _nearest(x):  # type: ignore[no-untyped-def]
+def _nearest(x: float) -> tuple[Int, Int, float]:
     """Canonicalise an IEEE 754 result, or return `UNDECIDED` if it may have been rounded away from an exact integer.
 
     Below 2**53 every integer is a double, and above 2**63 results are always doubles. In between, the exact result may
@@ -148,7 +160,7 @@ def _nearest(x):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _remainder(x, y):  # type: ignore[no-untyped-def]
+def _remainder(x: Int, y: Int) -> Int:
     """Return the remainder of x / y, with the sign of x."""
     if y == -1:  # dividing -2**63 by -1 overflows in hardware
         return np.int64(0)
@@ -157,7 +169,7 @@ def _remainder(x, y):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _of_integers(function, x, y):  # type: ignore[no-untyped-def]
+def _of_integers(function: Int, x: Int, y: Int) -> tuple[Int, Int, float]:
     """Apply a binary function to two 64-bit integers. A sum or difference that overflows is `UNDECIDED`."""
     if function == _MOD:
         return WHOLE, _remainder(x, y), 0.0
@@ -179,7 +191,9 @@ def _of_integers(function, x, y):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _of_mixed(function, x_whole, x_integer, x_double, y_whole, y_integer, y_double):  # type: ignore[no-untyped-def]
+def _of_mixed(
+    function: Int, x_whole: Bool, x_integer: Int, x_double: float, y_whole: Bool, y_integer: Int, y_double: float
+) -> tuple[Int, Int, float]:
     """Apply a binary function to two numbers that are not both 64-bit integers. The second is finite."""
     x = np.float64(x_integer) if x_whole else x_double
     y = np.float64(y_integer) if y_whole else y_double
@@ -198,7 +212,7 @@ def _of_mixed(function, x_whole, x_integer, x_double, y_whole, y_integer, y_doub
 
 
 @inlined
-def apply_unary(function, whole, integer, double):  # type: ignore[no-untyped-def]
+def apply_unary(function: Int, whole: Bool, integer: Int, double: float) -> tuple[Int, Int, float]:
     """Apply ``abs``, ``round``, ``floor`` or ``ceil``. Doubles beyond 2**52 have no fractional part."""
     if whole:
         if function != _ABS or integer >= 0:

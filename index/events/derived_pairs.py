@@ -7,11 +7,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.events.column import Column, Entries, Int32s, Texts
+from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.derived_numbers import NONE, NumericResults
-from tocsin.index.primitives.columns.exact_numbers import ExactNumbers, Int64s
+from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.memory_budget import charge
 from tocsin.index.primitives.columns.slices import slice_indices
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.schemas.functions.pairs import ARITHMETIC, MAX_PAIRS, apply_to_pair
 from tocsin.schemas.values import MAX_EXACT_INTEGER, Value
 

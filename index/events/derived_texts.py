@@ -10,12 +10,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.events.column import Column, Entries, Int32s, Texts
+from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.derivations import Family
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import text_bytes
+from tocsin.index.primitives.jit.annotations import Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.index.primitives.text.division import add_variants, fold_words
 from tocsin.index.primitives.text.spans import KIND_BYTES, Spans
@@ -153,7 +154,7 @@ COMPILED: dict[str, Callable[[Texts], _Results]] = {
 
 
 @kernel
-def _count_entries(first, source):  # type: ignore[no-untyped-def]
+def _count_entries(first: Int64s, source: Int32s) -> Int:
     total = 0
     for value in source:
         total += first[value + 1] - first[value]
@@ -161,10 +162,20 @@ def _count_entries(first, source):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _expand_entries(first, place, event, source, weight, last, new_event, new_place, new_weight):  # type: ignore[no-untyped-def]
+def _expand_entries(
+    first: Int64s,
+    place: Int32s,
+    event: Int32s,
+    source: Int32s,
+    weight: Float64s,
+    last: Int64s,
+    new_event: Int32s,
+    new_place: Int32s,
+    new_weight: Float64s,
+) -> Int:
     """Write an entry for each result of each entry's value, merging duplicates within an event; return their number.
 
-    ``last`` (int64 [distinct results], initially 0) holds the position after the latest output entry of each result.
+    ``last`` [distinct results] (initially 0) holds the position after the latest output entry of each result.
     """
     n = begin = 0
     for entry in range(len(event)):

@@ -26,10 +26,10 @@ from tocsin.index.events.encoding import (
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.lazy import KeyValues
 from tocsin.index.primitives.columns.byte_access import load_word
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.numbers import NumberPairs
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.index.primitives.jit.prepared import prepared
 
@@ -159,7 +159,7 @@ def _copy_rows(data: UInt8s, offsets: Int64s, count: int) -> ByteRows:
 
 
 @kernel
-def _split_keys(keys, offsets, kind, content):  # type: ignore[no-untyped-def]
+def _split_keys(keys: UInt8s, offsets: Int64s, kind: UInt8s, content: Int64s) -> None:
     """Write the first byte of each key, and its content as in `ExactNumbers`: NaN unless it is a number."""
     for row in range(len(kind)):
         kind[row] = keys[offsets[row]] if offsets[row + 1] > offsets[row] else 0

@@ -12,16 +12,8 @@ import numpy.typing as npt
 
 from tocsin.index.events.block_arrays import ATTRIBUTES, EVENTS, NULL, TERMS, UNKNOWN, BlockArrays, Nodes
 from tocsin.index.events.event_block import NO_TIME
-from tocsin.index.primitives.columns.byte_access import (
-    PADDING,
-    SEED,
-    copy_bytes,
-    hash_bytes,
-    same_bytes,
-    store_word,
-)
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.columns.byte_access import PADDING, SEED, copy_bytes, hash_bytes, same_bytes, store_word
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 SHARED_WEIGHT, VALUE_WEIGHT, VALUE, RAW = range(NULL + 1, NULL + 5)
@@ -154,7 +146,7 @@ def allocate_block(entries: int, size: int) -> tuple[BlockArrays, Scratch]:
 
 
 @kernel
-def encode_entries(entries, header, block, scratch):  # type: ignore[no-untyped-def]
+def encode_entries(entries: EntryArrays, header: Header, block: BlockArrays, scratch: Scratch) -> Int:
     """Fill ``block`` and ``header.top``, and return 0 or `TOO_LARGE`."""
     count, events, top, time = entries.size[0], header.numbers[EVENT_COUNT], header.own_top, header.time
     key_bytes, name_bytes = 9 * events, 0
@@ -193,7 +185,9 @@ def encode_entries(entries, header, block, scratch):  # type: ignore[no-untyped-
 
 
 @inlined
-def _encode_event(entries, first, stop, event, mask, block, scratch):  # type: ignore[no-untyped-def]
+def _encode_event(
+    entries: EntryArrays, first: Int, stop: Int, event: Int, mask: Int, block: BlockArrays, scratch: Scratch
+) -> None:
     """Append the event that has the entries ``first`` to ``stop``. A counting sort groups its values by attribute."""
     attributes, has_weights, node = 0, False, block.nodes.start[event]
     for entry in range(first, stop):
@@ -234,7 +228,9 @@ def _encode_event(entries, first, stop, event, mask, block, scratch):  # type: i
 
 
 @kernel
-def _apply_weights(entries, first, stop, event, mask, block, scratch):  # type: ignore[no-untyped-def]
+def _apply_weights(
+    entries: EntryArrays, first: Int, stop: Int, event: Int, mask: Int, block: BlockArrays, scratch: Scratch
+) -> None:
     for entry in range(first, stop):
         attribute = np.int64(entries.attribute[entries.name[entry]] if entries.name[entry] >= 0 else -1)
         if attribute < 0 or scratch.group_event[attribute] != event:
@@ -250,7 +246,7 @@ def _apply_weights(entries, first, stop, event, mask, block, scratch):  # type: 
 
 
 @inlined
-def _find_attribute(entries, name, block, scratch):  # type: ignore[no-untyped-def]
+def _find_attribute(entries: EntryArrays, name: Int, block: BlockArrays, scratch: Scratch) -> Int:
     """Return the block's index of a name, and add the name if it is new."""
     if entries.attribute[name] < 0:
         attribute, start = block.counts[ATTRIBUTES], entries.name_offsets[name]
@@ -263,7 +259,9 @@ def _find_attribute(entries, name, block, scratch):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _find_term(attribute, keys, start, length, adds, mask, block, scratch):  # type: ignore[no-untyped-def]
+def _find_term(
+    attribute: Int, keys: UInt8s, start: Int, length: Int, adds: Bool, mask: Int, block: BlockArrays, scratch: Scratch
+) -> Int:
     """Return the term of a key. If it is new, add it if ``adds`` is set, and otherwise return -1."""
     slot = hash_bytes(scratch.seed, attribute, keys, start, length) & mask
     while scratch.slots[slot]:

@@ -17,6 +17,7 @@ from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.numbers import NumberPairs
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
 from tocsin.index.primitives.columns.value_rows import value_rows
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.records import Document, Event, Ranking
 from tocsin.schemas.values import Value
@@ -309,8 +310,8 @@ _FIELDS = tuple(entry.name for entry in fields(EventBlock))
 
 
 @kernel
-def _fill_plain(offsets, term, weight, attribute, plain):  # type: ignore[no-untyped-def]
-    """Compute `EventBlock.plain` into ``plain`` (bool [events]). Relies on terms being grouped by attribute."""
+def _fill_plain(offsets: Int64s, term: Int32s, weight: Float64s, attribute: Int32s, plain: Bools) -> None:
+    """Compute `EventBlock.plain` into ``plain`` [events]. Relies on terms being grouped by attribute."""
     for event in range(len(plain)):
         last = -1
         plain[event] = True

@@ -8,8 +8,9 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.primitives.columns.byte_access import PADDING, SEED, copy_bytes, hash_bytes, same_bytes
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
-from tocsin.index.primitives.columns.terms import Int32s, text_bytes
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
+from tocsin.index.primitives.columns.terms import text_bytes
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 ABSENT, FULL = -1, -2
@@ -57,13 +58,13 @@ def seeded_table(names: Iterable[str], more: int) -> NameTable:
 
 
 @kernel
-def _add_names(table, data, offsets):  # type: ignore[no-untyped-def]
+def _add_names(table: NameTable, data: UInt8s, offsets: Offsets) -> None:
     for row in range(len(offsets) - 1):
         find_name(table, data, offsets[row], offsets[row + 1] - offsets[row])
 
 
 @inlined
-def find_name(table, data, at, length):  # type: ignore[no-untyped-def]
+def find_name(table: NameTable, data: UInt8s, at: Int, length: Int) -> Int:
     """Return the id of the name ``data[at:at + length]``, `ABSENT`, or `FULL` if there is no room to add it."""
     mask = len(table.slots) - 1
     slot = hash_bytes(table.seed, 0, data, at, length) & mask

@@ -7,11 +7,12 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from tocsin.index.events.attribute_lookup import find_attribute, padded_keys
+from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.derived_texts import COMPILED
 from tocsin.index.events.event_block import NO_TIME, EventBlock
 from tocsin.index.primitives.columns.byte_access import PADDING
-from tocsin.index.primitives.columns.byte_rows import UInt8s
 from tocsin.index.primitives.columns.terms import bytes_value
+from tocsin.index.primitives.jit.annotations import Int, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.functions.derived import Args, derived_values
 from tocsin.schemas.functions.pairs import combine_values
@@ -80,7 +81,7 @@ def _parse(name: str) -> _Attribute | None:
 
 
 @kernel
-def _find_entries(block, key):  # type: ignore[no-untyped-def]
+def _find_entries(block: BlockArrays, key: UInt8s) -> tuple[Int, Int, Int]:
     """Return the range of the first event's entries of an attribute, which are adjacent, and the size of their keys."""
     attribute = find_attribute(block, key, 0, len(key) - PADDING)
     stop = count = size = 0

@@ -6,8 +6,9 @@ import numpy as np
 
 from tocsin.index.events.column import Column, Entries, Texts
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND, copy_bytes
 
@@ -31,10 +32,12 @@ def plain_column(block: EventBlock, name: str) -> tuple[Column, ...]:
 
 
 @kernel
-def _measure(attribute, term_attribute, keys, key_offsets, term, place):  # type: ignore[no-untyped-def]
+def _measure(
+    attribute: Int, term_attribute: Int32s, keys: UInt8s, key_offsets: Offsets, term: Int32s, place: Int32s
+) -> tuple[Int, Int, Int, Int]:
     """Return the attribute's count of numbers, strings, bytes of strings and entries.
 
-    ``place`` (int32 [terms]) is set to 0 for its numbers, 1 for its strings and -1 for all other terms.
+    ``place`` [terms] is set to 0 for its numbers, 1 for its strings and -1 for all other terms.
     """
     numbers = texts = size = count = 0
     for i in range(len(place)):
@@ -51,7 +54,9 @@ def _measure(attribute, term_attribute, keys, key_offsets, term, place):  # type
 
 
 @kernel
-def _copy_values(keys, key_offsets, place, whole, content, data, offsets):  # type: ignore[no-untyped-def]
+def _copy_values(
+    keys: UInt8s, key_offsets: Offsets, place: Int32s, whole: Bools, content: Int64s, data: UInt8s, offsets: Int64s
+) -> None:
     """Fill the column's numbers and strings, and replace each mark in ``place`` by the value's index."""
     number = text = 0
     for i in range(len(place)):
@@ -68,7 +73,15 @@ def _copy_values(keys, key_offsets, place, whole, content, data, offsets):  # ty
 
 
 @kernel
-def _copy_entries(event, term, weight, place, new_event, new_place, new_weight):  # type: ignore[no-untyped-def]
+def _copy_entries(
+    event: Int32s,
+    term: Int32s,
+    weight: Float64s,
+    place: Int32s,
+    new_event: Int32s,
+    new_place: Int32s,
+    new_weight: Float64s,
+) -> None:
     n = 0
     for i in range(len(term)):
         if place[term[i]] >= 0:

@@ -5,17 +5,14 @@ from __future__ import annotations
 from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
 from tocsin.index.events.block_arrays import ARRAY, END, NULL, OBJECT, UNKNOWN, Nodes
-from tocsin.index.events.column import Column, Entries, Int32s
+from tocsin.index.events.column import Column, Entries
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.primitives.columns.byte_rows import Int64s
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
+from tocsin.index.primitives.jit.annotations import Bools, Int32s, Int64s
 from tocsin.index.primitives.text.spans import Spans
 from tocsin.schemas.functions.structure import are_distinct, count_items, fields_at
-
-Bools = npt.NDArray[np.bool_]
 
 
 class _Fields(NamedTuple):

@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.addresses import native, span_of
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 from tocsin.index.search.segment_columns import SegmentColumns, find_row
 from tocsin.index.search.selection import MEMBERS, SALT, escape_label, find_group
@@ -71,7 +71,7 @@ class SegmentGroups:
 
 
 @kernel
-def _fill_groups(labels, name, salt, table, group):  # type: ignore[no-untyped-def]
+def _fill_groups(labels: Int64s, name: UInt8s, salt: Int, table: Int64s, group: Int32s) -> Int:
     """Number each group by its slot in an empty hash table. Return the number of groups, or -1 if they do not fit."""
     groups = 0
     for ordinal in range(len(group)):

@@ -6,8 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle
 from tocsin.index.search.selection import RULE_COLUMNS
 

@@ -13,10 +13,9 @@ from tocsin.index.contract.matches import Matches
 from tocsin.index.events.block_arrays import BlockArrays, Nodes
 from tocsin.index.events.encoding import allocate_block
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.primitives.columns.byte_rows import Int64s
 from tocsin.index.primitives.columns.memory_budget import BudgetExceeded
-from tocsin.index.primitives.columns.terms import Int32s
 from tocsin.index.primitives.jit.addresses import Slot, is_native
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.interpreter import is_interpreting
 from tocsin.index.primitives.jit.prepared import Fields
 from tocsin.index.search.merged_matches import NO_MATCHES, MergedMatches
@@ -154,7 +153,7 @@ class Searcher:
         while status := merge_segment(self.query.value, found, self.results.value, columns, segment):
             self.make_space(status)
 
-    def make_space(self, status: int) -> None:
+    def make_space(self, status: Int) -> None:
         """Borrow the space that a merge has asked for by its status. Raise `TooManyMatches` if it may have none."""
         if status == NO_ROOM:
             raise TooManyMatches

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.addresses import span_of, view_bytes, view_int64s, view_uint32s
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _DATA, _BYTES, _OFFSETS, _OFFSET_COUNT, _OFFSET_BYTES = range(5)
@@ -47,7 +47,7 @@ class SegmentColumns:
 
 
 @inlined
-def find_row(table, segment, ordinal):  # type: ignore[no-untyped-def]
+def find_row(table: Int64s, segment: Int, ordinal: Int) -> tuple[Int, Int]:
     """Return the address and the length of a row, for `view_bytes`. A kernel cannot return the array itself."""
     offsets = table[segment, _OFFSETS], table[segment, _OFFSET_COUNT]
     if table[segment, _OFFSET_BYTES] == 4:
@@ -55,19 +55,19 @@ def find_row(table, segment, ordinal):  # type: ignore[no-untyped-def]
     else:
         start, stop = view_int64s(offsets)[ordinal], view_int64s(offsets)[ordinal + 1]
     size = table[segment, _BYTES]  # the offsets of a large file are not verified when it is opened
-    start = min(max(start, 0), size)  # type: ignore[arg-type]
+    start = min(max(start, 0), size)
     return table[segment, _DATA] + start, min(max(stop, start), size) - start
 
 
 @kernel
-def _fill_offsets(table, segment, ordinal, offsets):  # type: ignore[no-untyped-def]
+def _fill_offsets(table: Int64s, segment: Int32s, ordinal: Int32s, offsets: Int64s) -> None:
     offsets[0] = 0
     for i in range(len(segment)):
         offsets[i + 1] = offsets[i] + find_row(table, segment[i], ordinal[i])[1]
 
 
 @kernel
-def _fill_data(table, segment, ordinal, data):  # type: ignore[no-untyped-def]
+def _fill_data(table: Int64s, segment: Int32s, ordinal: Int32s, data: UInt8s) -> None:
     n = 0
     for i in range(len(segment)):
         row = view_bytes(find_row(table, segment[i], ordinal[i]))

@@ -15,8 +15,9 @@ from typing import NamedTuple
 import msgspec
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.addresses import view_bytes
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.search.merged_matches import MergedMatches
 from tocsin.index.search.segment_columns import SegmentColumns, find_row
@@ -88,19 +89,19 @@ def escape_label(label: str | None) -> bytes:
 
 
 @inlined
-def seed_state(rule, text):  # type: ignore[no-untyped-def]
+def seed_state(rule: Int64s, text: UInt8s) -> np.uint64:
     """Return the state with which `tie_key` starts under the seed of a row of `Rules.table`."""
     return _hash(text[rule[_SEED] : rule[_END]], _FNV_BASIS)
 
 
 @kernel
-def tie_key(ids, segment, ordinal, seed):  # type: ignore[no-untyped-def]
+def tie_key(ids: Int64s, segment: Int, ordinal: Int, seed: np.uint64) -> Int:
     """Return the int64 by which a subscription ascends among ties. ``seed`` is from `seed_state`."""
     return np.int64(_hash(view_bytes(find_row(ids, segment, ordinal)), seed) ^ _SIGN)
 
 
 @kernel
-def sort_ranked(score, tie, ordinal, start, stop):  # type: ignore[no-untyped-def]
+def sort_ranked(score: Int64s, tie: Int64s, ordinal: Int32s, start: Int, stop: Int) -> None:
     """Heapsort the rows ``start`` to ``stop`` of three columns by descending score, then tie key, then ordinal."""
     size, parent = stop - start, (stop - start) // 2
     while size > 1:
@@ -121,20 +122,20 @@ def sort_ranked(score, tie, ordinal, start, stop):  # type: ignore[no-untyped-de
 
 
 @inlined
-def _precedes(score, tie, ordinal, a, b):  # type: ignore[no-untyped-def]
+def _precedes(score: Int64s, tie: Int64s, ordinal: Int32s, a: Int, b: Int) -> Bool:
     if score[a] != score[b]:
         return score[a] > score[b]
     return tie[a] < tie[b] if tie[a] != tie[b] else ordinal[a] < ordinal[b]
 
 
 @inlined
-def _swap(score, tie, ordinal, a, b):  # type: ignore[no-untyped-def]
+def _swap(score: Int64s, tie: Int64s, ordinal: Int32s, a: Int, b: Int) -> None:
     score[a], score[b], tie[a], tie[b] = score[b], score[a], tie[b], tie[a]
     ordinal[a], ordinal[b] = ordinal[b], ordinal[a]
 
 
 @inlined
-def slots_for(groups):  # type: ignore[no-untyped-def]
+def slots_for(groups: Int) -> Int:
     """Return the size of a hash table that this many groups fill at most by half, a power of two."""
     slots = 1
     while slots < 2 * groups:
@@ -143,14 +144,14 @@ def slots_for(groups):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def admit(labels, rule, text, salt, slots, groups):  # type: ignore[no-untyped-def]
+def admit(labels: tuple[Int, Int], rule: Int64s, text: UInt8s, salt: Int, slots: Int, groups: Int64s) -> Bool:
     """Count a match in its group and return True, unless the group is full. ``labels`` is from `find_row`."""
     slot = find_group(labels, text[rule[_LABEL] : rule[_SEED]], salt, slots, groups)
     return slot < 0 or groups[MEMBERS, slot] <= rule[LIMIT]
 
 
 @kernel
-def find_group(labels, name, salt, slots, groups):  # type: ignore[no-untyped-def]
+def find_group(labels: tuple[Int, Int], name: UInt8s, salt: Int, slots: Int, groups: Int64s) -> Int:
     """Count a subscription in the table ``groups``; return its group's slot, or -1 if it lacks the label ``name``."""
     start, stop = _find_label(view_bytes(labels), name)
     if start < 0:
@@ -165,7 +166,7 @@ def find_group(labels, name, salt, slots, groups):  # type: ignore[no-untyped-de
 
 
 @inlined
-def _find_label(labels, name):  # type: ignore[no-untyped-def]
+def _find_label(labels: UInt8s, name: UInt8s) -> tuple[Int, Int]:
     """Return the bounds of a label's value in a JSON object of strings, or -1. Equal texts have equal escapes."""
     start, stop = _next_string(labels, 0)
     while stop < len(labels):
@@ -178,7 +179,7 @@ def _find_label(labels, name):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _next_string(labels, at):  # type: ignore[no-untyped-def]
+def _next_string(labels: UInt8s, at: Int) -> tuple[Int, Int]:
     """Return the bounds of the next string, within its quotes. They are beyond the text if there is none."""
     while at < len(labels) and labels[at] != _QUOTE:
         at += 1
@@ -189,7 +190,7 @@ def _next_string(labels, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _equals(one, other):  # type: ignore[no-untyped-def]
+def _equals(one: UInt8s, other: UInt8s) -> Bool:
     at = 0
     while at < min(len(one), len(other)) and one[at] == other[at]:
         at += 1
@@ -197,7 +198,9 @@ def _equals(one, other):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _write_sort_keys(event, segment, ordinal, rules, text, ids, data):  # type: ignore[no-untyped-def]
+def _write_sort_keys(
+    event: Int32s, segment: Int32s, ordinal: Int32s, rules: Int64s, text: UInt8s, ids: Int64s, data: UInt8s
+) -> None:
     n, seed = 0, _FNV_BASIS
     for row in range(len(event)):
         id_, rule = view_bytes(find_row(ids, segment[row], ordinal[row])), rules[event[row]]
@@ -211,7 +214,7 @@ def _write_sort_keys(event, segment, ordinal, rules, text, ids, data):  # type: 
 
 
 @inlined
-def _hash(data, state):  # type: ignore[no-untyped-def]
+def _hash(data: UInt8s, state: np.uint64) -> np.uint64:
     for byte in data:
         state = (state ^ np.uint64(byte)) * _FNV_PRIME
     state = (state ^ state >> np.uint64(30)) * _FIRST_MIX

@@ -11,6 +11,7 @@ import numpy as np
 from tocsin.index.contract.min_scores import NO_MIN_SCORE
 from tocsin.index.primitives.columns.byte_rows import compare
 from tocsin.index.primitives.jit.addresses import DONE, view_bytes
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.search.query import (
     ALL,
@@ -27,25 +28,20 @@ from tocsin.index.search.query import (
     SIDE,
     STOP,
     TOP_K,
+    Columns,
+    Query,
+    Results,
+    SegmentMatches,
 )
 from tocsin.index.search.segment_columns import find_row
-from tocsin.index.search.selection import (
-    HAS_SEED,
-    LIMIT,
-    MEMBERS,
-    admit,
-    seed_state,
-    slots_for,
-    sort_ranked,
-    tie_key,
-)
+from tocsin.index.search.selection import HAS_SEED, LIMIT, MEMBERS, admit, seed_state, slots_for, sort_ranked, tie_key
 
 OTHER_KIND, NO_SPACE, NO_ROOM = range(1, 4)
 """The statuses: the block needs another program; the results need larger arrays; there are too many matches."""
 
 
 @kernel
-def begin_search(query, results, kind):  # type: ignore[no-untyped-def]
+def begin_search(query: Query, results: Results, kind: Int) -> Int:
     """Empty the results, and make the whole block the current chunk. ``kind`` is the one that the program is for."""
     state, events, limited, high = query.state, query.state[EVENTS], 0, 0
     state[FIRST], state[STOP], results.counts[SIDE], results.counts[ROWS] = 0, events, 0, events
@@ -57,7 +53,7 @@ def begin_search(query, results, kind):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def merge_segment(query, found, results, columns, segment):  # type: ignore[no-untyped-def]
+def merge_segment(query: Query, found: SegmentMatches, results: Results, columns: Columns, segment: Int) -> Int:
     """Merge the matches of a segment into the results, and raise the minimum scores. A status changes nothing."""
     events, side = query.state[EVENTS], results.counts[SIDE]
     if not found.begin[events]:
@@ -76,7 +72,7 @@ def merge_segment(query, found, results, columns, segment):  # type: ignore[no-u
 
 
 @inlined
-def _has_space(query, found, results):  # type: ignore[no-untyped-def]
+def _has_space(query: Query, found: SegmentMatches, results: Results) -> Bool:
     """Return whether the merged matches and the groups of any event fit, and record what they need."""
     total = grouped = 0
     for event in range(query.state[EVENTS]):
@@ -89,14 +85,16 @@ def _has_space(query, found, results):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _count_wanted(query, found, results, event):  # type: ignore[no-untyped-def]
+def _count_wanted(query: Query, found: SegmentMatches, results: Results, event: Int) -> Int:
     side = results.counts[SIDE]
     count = results.begin[side, event + 1] - results.begin[side, event] + found.begin[event + 1] - found.begin[event]
     return min(count, np.int64(query.top[event])) if query.top[event] else count
 
 
 @inlined
-def _merge_event(query, found, results, columns, segment, event):  # type: ignore[no-untyped-def]
+def _merge_event(
+    query: Query, found: SegmentMatches, results: Results, columns: Columns, segment: Int, event: Int
+) -> Int:
     """Write an event's merged matches to the other side, and return their end."""
     side, rule = results.counts[SIDE], query.rules[event]
     old, old_stop, new, new_stop = (
@@ -133,7 +131,9 @@ def _merge_event(query, found, results, columns, segment, event):  # type: ignor
 
 
 @kernel
-def _order_ties(found, first, stop, wanted, ids, segment, seed):  # type: ignore[no-untyped-def]
+def _order_ties(
+    found: SegmentMatches, first: Int, stop: Int, wanted: Int, ids: Int64s, segment: Int, seed: np.uint64
+) -> None:
     """Sort each run of equal scores by the seed, until the first ``wanted`` matches are in their places."""
     start = first
     while start < min(stop, first + wanted):
@@ -146,7 +146,16 @@ def _order_ties(found, first, stop, wanted, ids, segment, seed):  # type: ignore
 
 
 @inlined
-def _stays_ahead(results, old, found, new, segment, ids, has_seed, seed):  # type: ignore[no-untyped-def]
+def _stays_ahead(
+    results: Results,
+    old: Int,
+    found: SegmentMatches,
+    new: Int,
+    segment: Int,
+    ids: Int64s,
+    has_seed: Bool,
+    seed: np.uint64,
+) -> Bool:
     """Return whether the result ``old`` precedes the match ``new``."""
     side = results.counts[SIDE]
     if results.score[side, old] != found.score[new]:
@@ -161,8 +170,8 @@ def _stays_ahead(results, old, found, new, segment, ids, has_seed, seed):  # typ
 
 
 @kernel
-def number_rows(begin, event, rank):  # type: ignore[no-untyped-def]
-    """Write the event and the rank (both int32) of each match, given the offsets of the events."""
+def number_rows(begin: Int64s, event: Int32s, rank: Int32s) -> None:
+    """Write the event and the rank of each match, given the offsets of the events."""
     for own in range(len(begin) - 1):
         for row in range(begin[own], begin[own + 1]):
             event[row], rank[row] = own, row - begin[own] + 1

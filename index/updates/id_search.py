@@ -12,8 +12,9 @@ from functools import cached_property
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import slice_indices
+from tocsin.index.primitives.jit.annotations import Int64s, UInt64s
 
 HASHES_PER_SEARCH = 10
 """One binary search takes about as long as hashing this many ids and looking them up in the filter."""
@@ -26,8 +27,6 @@ CELLS_PER_ID = 16
 
 _SPREAD = np.uint64(0x9E3779B97F4A7C15)
 """Mixes all bits of a hash into its highest ones. The ids of a shard can have the same low bits."""
-
-UInt64s = npt.NDArray[np.uint64]
 
 
 class IdSearch:

@@ -27,8 +27,9 @@ import numpy as np
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.layout import NEVER, NOWHERE
-from tocsin.index.alerts.ordering import Flags, keep_key_order
+from tocsin.index.alerts.ordering import keep_key_order
 from tocsin.index.primitives.columns.byte_rows import Int64s
+from tocsin.index.primitives.jit.annotations import Bools
 from tocsin.stream.alerts import spool
 from tocsin.stream.alerts.spool import Place, Spool
 
@@ -189,7 +190,7 @@ class _Loaded:
         self.keys = batch.digests[batch.groups[col.KEY, self.groups], 0]
         self.is_stray = _unpack_bits(message.strays, batch.events.size)[owners[self.groups]]
 
-    def keep(self, is_kept: Flags) -> None:
+    def keep(self, is_kept: Bools) -> None:
         self.groups, self.times = self.groups[is_kept], self.times[is_kept]
         self.keys, self.is_stray = self.keys[is_kept], self.is_stray[is_kept]
 
@@ -230,13 +231,13 @@ def _merge(loaded: list[_Loaded], passed: int, watermark: int, horizon: Rank | N
         yield _to_events(batch, np.concatenate(chosen)[by_order], order[by_order])
 
 
-def _precede(order: Int64s, times: Int64s, is_stray: Flags, stream: Stream, horizon: Rank) -> Flags:
+def _precede(order: Int64s, times: Int64s, is_stray: Bools, stream: Stream, horizon: Rank) -> Bools:
     """Return which groups of a stream come before all that the messages from the horizon on can release."""
     time, next_stream = horizon
     if stream != next_stream:
         return order <= time - (stream > next_stream)
     # The next message can pull a stray forward to the horizon, where it would precede the ties after it.
-    precede: Flags = order <= time - np.logical_or.accumulate(is_stray & (times > time))
+    precede: Bools = order <= time - np.logical_or.accumulate(is_stray & (times > time))
     return precede
 
 
@@ -250,7 +251,7 @@ def _to_events(batch: AlertBatch, groups: Int64s, order: Int64s) -> Merged:
     return Merged(batch.take(events, sizes, groups), np.arange(len(events)))
 
 
-def _unpack_bits(bits: bytes, count: int) -> Flags:
+def _unpack_bits(bits: bytes, count: int) -> Bools:
     if not bits:
         return np.zeros(count, np.bool_)
     return np.unpackbits(np.frombuffer(bits, np.uint8), count=count).view(np.bool_)

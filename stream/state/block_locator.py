@@ -18,6 +18,7 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.index.segments.storage.permissions import open_private
 from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.state.block_format import DamagedBlock
@@ -31,8 +32,6 @@ RUN_BLOCKS = 2**16
 
 UNWRITTEN_HASHES = 2**20
 """A longer run goes to its file at once, and a shorter one when the transaction commits."""
-
-Int64s = npt.NDArray[np.int64]
 
 
 @dataclass(eq=False)

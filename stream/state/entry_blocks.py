@@ -10,11 +10,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.stream.kafka.formats.entries import Entry
 from tocsin.stream.state import block_locator
 from tocsin.stream.state.block_format import Block, DamagedBlock, encode_blocks
 from tocsin.stream.state.block_locator import BlockLocator
-from tocsin.stream.state.entry_columns import NUMBERS, EntryColumns, Int64s
+from tocsin.stream.state.entry_columns import NUMBERS, EntryColumns
 
 SCHEMA = f"""
     CREATE TABLE IF NOT EXISTS blocks (number INTEGER PRIMARY KEY AUTOINCREMENT, data BLOB NOT NULL);

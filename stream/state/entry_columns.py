@@ -7,9 +7,9 @@ from operator import attrgetter
 from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 import pyarrow as pa
 
+from tocsin.index.primitives.jit.annotations import Bools, Int64s
 from tocsin.stream.base.common.arrow_columns import from_arrow
 from tocsin.stream.kafka.formats.entries import Entry
 
@@ -18,8 +18,6 @@ NUMBERS = ("partition", "offset", "timestamp", "seeded")
 SEPARATOR = b"\xff"
 """No id or record of an ordinary entry has this byte. UTF-8 never does."""
 
-Bools = npt.NDArray[np.bool_]
-Int64s = npt.NDArray[np.int64]
 
 _WORD = 8
 _INTEGER_BYTES, _LENGTH_BYTES = np.full((2, 256), -1)

@@ -16,13 +16,13 @@ from itertools import pairwise, repeat
 import msgspec
 import pyarrow as pa
 
+from tocsin.index.primitives.jit.annotations import Bools
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.base.common.arrow_columns import run_bounds, to_list
 from tocsin.stream.kafka.formats import spool
 from tocsin.stream.kafka.formats.entries import Entry, decode_entry, merge
 from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.state.changelog import Changelog
-from tocsin.stream.state.entry_columns import Bools
 from tocsin.stream.state.store import IDS_AT_ONCE, StateStore, Stored
 from tocsin.stream.state.ties import is_tie
 from tocsin.stream.workers import indexer

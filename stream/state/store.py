@@ -22,6 +22,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from confluent_kafka import Message
 
+from tocsin.index.primitives.jit.annotations import Bools, Int64s
 from tocsin.index.segments.storage.permissions import create_private
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.arrow_columns import to_list
@@ -30,7 +31,7 @@ from tocsin.stream.state import entry_blocks, entry_rows, status_row
 from tocsin.stream.state.block_format import UNREAD, DamagedBlock
 from tocsin.stream.state.damage import check_columns, is_damage
 from tocsin.stream.state.entry_blocks import EntryBlocks, Slot
-from tocsin.stream.state.entry_columns import Bools, EntryColumns, Int64s, are_later, are_ordinary, decode_ordinary
+from tocsin.stream.state.entry_columns import EntryColumns, are_later, are_ordinary, decode_ordinary
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE, Digests, EntryRows
 from tocsin.stream.state.id_order import sort_by_id
 from tocsin.stream.state.status_row import LAYOUT, read_status, write_status

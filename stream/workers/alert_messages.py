@@ -16,10 +16,11 @@ from tocsin.index.alerts.batch import AlertBatch, AlertEvents, empty_rows
 from tocsin.index.alerts.builder import BatchBuilder, event_columns
 from tocsin.index.alerts.keys import scatter_rows
 from tocsin.index.alerts.matching import PolicyMatches
-from tocsin.index.alerts.ordering import Flags, find_strays
+from tocsin.index.alerts.ordering import find_strays
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.primitives.columns.joined_rows import Lookup, join
+from tocsin.index.primitives.jit.annotations import Bools
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
@@ -62,7 +63,7 @@ class MessageWriter:
         self._builder = BatchBuilder(snapshot, task.hides_unmatched)
         self._offsets: list[Int64s] = []
         self._times: list[Int64s] = []
-        self._is_usable: list[Flags] = []
+        self._is_usable: list[Bools] = []
         self._replayed: list[int] = []
         self._partition, self._records = -1, 0
         self._warnings: dict[str, str | None] = {}
@@ -111,7 +112,7 @@ class MessageWriter:
         matched = np.flatnonzero(matches)
         return Finished(message, int(offsets[0]), batch.ids.take(matched), matches[matched])
 
-    def _alert_times(self, millis: Int64s | list[int], offsets: Int64s) -> tuple[Int64s, Flags]:
+    def _alert_times(self, millis: Int64s | list[int], offsets: Int64s) -> tuple[Int64s, Bools]:
         """Like `tocsin.stream.kafka.encoding.alert_log.alert_time`, for milliseconds. Also return which were usable."""
         given, time = np.asarray(millis), self._task.time
         is_usable = (given != NO_TIMESTAMP) & (given >= GREGORIAN_MILLIS) & (given <= (time.now + MAX_AHEAD) // 1000)
@@ -132,7 +133,7 @@ class MessageWriter:
                 self._warnings[kind] = describe_several_keys(name, block.events[row])
 
     def _describe(
-        self, block: MatchedBlock, times: Int64s, offsets: Int64s, rows: Int64s, need_key: Flags, need_body: Flags
+        self, block: MatchedBlock, times: Int64s, offsets: Int64s, rows: Int64s, need_key: Bools, need_body: Bools
     ) -> AlertEvents:
         assert block.batch is not None
         columns, keys = event_columns(block.block, rows), block.batch.column("key")

@@ -10,9 +10,10 @@ import pyarrow as pa
 
 from tocsin._compat.retirement import keep_names
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Int32s
 from tocsin.index.search.reader import MergedMatches
 from tocsin.schemas.codecs.event_bodies import encode_attributes, encode_record
-from tocsin.stream.base.common.arrow_columns import Int32s, distinct_numbers, last_rows, run_bounds
+from tocsin.stream.base.common.arrow_columns import distinct_numbers, last_rows, run_bounds
 from tocsin.stream.kafka.encoding.columns import EventColumns, MatchColumns
 from tocsin.stream.kafka.formats.encoding import column_format
 from tocsin.stream.kafka.formats.match_task import MatchedBlock, MatchTask

@@ -19,12 +19,13 @@ import pyarrow as pa
 
 from tocsin.index.events.lazy import take_items
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.primitives.jit.annotations import Int32s
 from tocsin.index.search.selection import Rules, sort_keys
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import set_analyser
 from tocsin.schemas.records import NO_RANKING, DeadLetter, Ranking
-from tocsin.stream.base.common.arrow_columns import Int32s, to_arrow
+from tocsin.stream.base.common.arrow_columns import to_arrow
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.original_records import unmatched_rows
 from tocsin.stream.kafka.formats.pieces import pieces

@@ -19,8 +19,9 @@ from tocsin.index.contract.engine import Engine, Parts
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matching.collect import collector, few
 from tocsin.index.engines.block.matching.evaluation import sparse_events
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import HitBuffer
 from tocsin.index.engines.block.matching.traversal import workspace
-from tocsin.index.engines.block.matching.traversal.hits import HitBuffer, HitCounts
+from tocsin.index.engines.block.matching.traversal.hits import HitCounts
 from tocsin.index.engines.block.searching import scratch
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.codecs.json_event import decode_event

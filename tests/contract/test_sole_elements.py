@@ -14,7 +14,7 @@ from tests.support.seeds import seeds
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matching.chunks.translated_block import REQUESTS
 from tocsin.index.engines.block.translation.side_indexes import elements
-from tocsin.index.engines.block.translation.stand_ins import element_conditions
+from tocsin.index.engines.block.translation.stand_in_tables import conditions
 from tocsin.index.events.event_block import EventBlock
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.expression import And, AtLeast, Element, In, Not, Or
@@ -24,7 +24,7 @@ from tocsin.schemas.records import Subscription
 
 def requested(matcher, records):
     """Return the events for which Python calls an evaluator, once for each call, if no kernel tests elements."""
-    with patch.object(element_conditions, "SPARE_TESTS", 0):  # a matcher reads it on first use
+    with patch.object(conditions, "SPARE_TESTS", 0):  # a matcher reads it on first use
         translated = planned(matcher, scanned(matcher, records))[0]
     return translated.request_event[: translated.size[REQUESTS]].tolist()
 

@@ -13,9 +13,10 @@ from tests.support.seeds import seeds
 from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, HITS, REQUESTS
 from tocsin.index.engines.block.translation import translator
 from tocsin.index.engines.block.translation.evaluators import derived
-from tocsin.index.engines.block.translation.guards import batches, derivation
-from tocsin.index.engines.block.translation.stand_ins import element_conditions
+from tocsin.index.engines.block.translation.guards import derivation
+from tocsin.index.engines.block.translation.stand_in_tables import conditions
 from tocsin.index.engines.block.translation.strings import string_tests
+from tocsin.index.engines.block.translation.survivors import batches
 from tocsin.index.events import derived_texts
 from tocsin.index.primitives.text.pattern_index import PatternIndex
 
@@ -172,7 +173,7 @@ def test_an_attribute_does_not_call_for_the_formulas_of_other_tenants():
 
 
 def test_many_surviving_conditions_go_to_the_nested_index():
-    filters = [f"any a where (not x = {n})" for n in range(element_conditions.SPARE_TESTS // 8)]
+    filters = [f"any a where (not x = {n})" for n in range(conditions.SPARE_TESTS // 8)]
     matcher, records = opened(*filters), [{"a": [{"x": 1}, {"x": 1}]}] * 12
     assert planned(matcher, scanned(matcher, records[:1]))[0].size[REQUESTS] == 0
     assert planned(matcher, scanned(matcher, records))[0].size[REQUESTS] > 0

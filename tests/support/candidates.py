@@ -8,10 +8,10 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.engines.block.matcher import BlockMatcher, _load
+from tocsin.index.engines.block.matching.chunks.buffers import TOUCHED
+from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 from tocsin.index.engines.block.matching.evaluation.groups import select_groups
 from tocsin.index.engines.block.matching.traversal import steps
-from tocsin.index.engines.block.matching.traversal.buffers import TOUCHED
-from tocsin.index.engines.block.matching.traversal.context import MatchContext
 from tocsin.index.engines.block.searching.chunk_steps import enlarge_context
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.searcher import Searcher

@@ -14,14 +14,11 @@ from tocsin.index.contract.engine import Parts, TooManyMatches
 from tocsin.index.contract.matches import Matches, MatchRows
 from tocsin.index.contract.min_scores import NO_MIN_SCORE
 from tocsin.index.engines.block.format.layout import (
-    Int32s,
-    Int64s,
     PostingArrays,
     PredicateArrays,
     PredicateOffsets,
     ScoreArrays,
     Sizes,
-    UInt32s,
 )
 from tocsin.index.engines.block.matching.chunks.event_order import ChunkPlanner
 from tocsin.index.engines.block.matching.chunks.spans import DEFAULT_WIDTHS, Words
@@ -34,6 +31,7 @@ from tocsin.index.engines.block.translation.side_indexes.lookup import PLAN, Sid
 from tocsin.index.engines.block.translation.term_projections import project_by_value
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s, UInt32s
 from tocsin.index.primitives.jit.locks import delay_fork
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.search.query import MAX_TOP_K

@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Bools, Float64s, Int32s, Int64s, UInt8s
 from tocsin.index.engines.keywords.indexes.search import Items
 from tocsin.index.engines.keywords.indexes.sorting import SortSpace, allocate_sort_space, sort_pairs
 from tocsin.index.events.event_block import NO_TIME
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, SCORE_SCALE
 
@@ -88,12 +88,22 @@ def allocate_workspace(subscriptions: int, sets: int, vocabulary: int) -> Worksp
 
 
 @kernel
-def rank_hits(table, verify, events, first, hit_begin, found, space, begin, score):  # type: ignore[no-untyped-def]
+def rank_hits(
+    table: QueryTable,
+    verify: Bool,
+    events: Events,
+    first: Int,
+    hit_begin: Int64s,
+    found: Int32s,
+    space: Workspace,
+    begin: Int64s,
+    score: Int64s,
+) -> Int:
     """Replace a batch of hits by matches, in descending order of score and then ascending order of ordinal.
 
     ``first``, ``hit_begin`` and ``found`` are a `tocsin.index.engines.keywords.indexes.search.Hits`. ``verify`` is true
     if the index can report false positives. Writes the ordinals to the start of ``found``, their scores to ``score``
-    (int64 [hits]), and the cumulative counts to ``begin`` (int64 [events + 1]). Returns the number of matches.
+    [hits], and the cumulative counts to ``begin`` [events + 1]. Returns the number of matches.
     """
     items, written = events.items, 0
     for row in range(first, first + len(hit_begin) - 1):
@@ -121,7 +131,7 @@ def rank_hits(table, verify, events, first, hit_begin, found, space, begin, scor
 
 
 @inlined
-def _score_hits(table, read_terms, time, hits, space):  # type: ignore[no-untyped-def]
+def _score_hits(table: QueryTable, read_terms: Bool, time: Int, hits: Int32s, space: Workspace) -> Int:
     """Move the matching ordinals to the start of ``hits``, ascending, with their scores in ``space.key``; count them.
 
     Sorting first makes the subsets of one subscription adjacent, and reads the forward index in address order.
@@ -150,7 +160,7 @@ def _score_hits(table, read_terms, time, hits, space):  # type: ignore[no-untype
 
 
 @inlined
-def _is_valid(validity, ordinal, time):  # type: ignore[no-untyped-def]
+def _is_valid(validity: Int64s, ordinal: Int, time: Int) -> Bool:
     if not len(validity):
         return True
     earliest, latest = validity[2 * ordinal], validity[2 * ordinal + 1]
@@ -158,7 +168,7 @@ def _is_valid(validity, ordinal, time):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _conjunction_score(table, ordinal, space):  # type: ignore[no-untyped-def]
+def _conjunction_score(table: QueryTable, ordinal: Int, space: Workspace) -> Int:
     """Return the sum of `tocsin.schemas.values.score_term` over the terms, or `_NO_MATCH` if one is missing."""
     score = np.int64(0)
     for slot in range(table.query_start[ordinal], table.query_start[ordinal + 1]):
@@ -171,7 +181,7 @@ def _conjunction_score(table, ordinal, space):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _threshold_score(table, ordinal, space):  # type: ignore[no-untyped-def]
+def _threshold_score(table: QueryTable, ordinal: Int, space: Workspace) -> Int:
     """Return the satisfied share of the weights, rounded half to even, or `_NO_MATCH` if it is below the threshold."""
     met, total = np.int64(0), np.int64(0)
     for slot in range(table.query_start[ordinal], table.query_start[ordinal + 1]):

@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int64s, UInt32s, load_group, read_only
+from tocsin.index.contract.arrays import load_group, read_only
 from tocsin.index.contract.engine import Parts, TooManyMatches
 from tocsin.index.contract.matches import Matches
 from tocsin.index.contract.min_scores import NO_MIN_SCORE
@@ -21,6 +21,7 @@ from tocsin.index.engines.ranked.matching.threshold import RelaxedTable, match_r
 from tocsin.index.engines.ranked.matching.top_k import DELETED, Collector
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.numbers import NumberPairs
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt32s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 from tocsin.index.primitives.jit.locks import synchronized
 from tocsin.index.primitives.jit.prepared import prepared
@@ -139,11 +140,20 @@ class RankedMatcher:
 
 
 @kernel
-def _match(context, offsets, term, term_key, top, min_scores, first, begin):  # type: ignore[no-untyped-def]
+def _match(
+    context: _Context,
+    offsets: Int64s,
+    term: Int32s,
+    term_key: Int64s,
+    top: Int32s,
+    min_scores: Int64s,
+    first: Int,
+    begin: Int64s,
+) -> tuple[int, int]:
     """Match events from ``first`` on, until the output buffer is full or an event needs more scratch space.
 
     Returns the first event that was not matched, and the scratch capacity that it needs or 0. Writes the matches to the
-    start of the collector, and their cumulative counts to ``begin``, int64 [events + 1].
+    start of the collector, and their cumulative counts to ``begin`` [events + 1].
     """
     forest, event, iterators, collector = context.forest, context.event, context.iterators, context.collector
     for row in range(first, len(top)):

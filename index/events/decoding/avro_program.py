@@ -11,7 +11,8 @@ import numpy as np
 from fastavro.read import LOGICAL_READERS
 
 from tocsin.index.primitives.columns.byte_access import PADDING
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle
 from tocsin.schemas.functions.structure import DecimalRecord
 

@@ -7,16 +7,17 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.events.decoding.avro_program import COUNT, FIRST
+from tocsin.index.events.decoding.avro_program import COUNT, FIRST, AvroProgram
 from tocsin.index.events.decoding.scan_state import IRREGULAR
 from tocsin.index.primitives.columns.byte_access import load_word, utf8_length
+from tocsin.index.primitives.jit.annotations import Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _HIGH_BITS = np.uint64(0x8080808080808080)
 
 
 @inlined
-def read_long(text, at, size):  # type: ignore[no-untyped-def]
+def read_long(text: UInt8s, at: Int, size: Int) -> tuple[Int, Int]:
     """Read a zig-zag varint."""
     bits, shift = np.uint64(0), 0
     while True:
@@ -30,13 +31,13 @@ def read_long(text, at, size):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def read_double(text, at, size):  # type: ignore[no-untyped-def]
+def read_double(text: UInt8s, at: Int, size: Int) -> tuple[Int, float]:
     """Read a little-endian double."""
     return at + 8 if at + 8 <= size else IRREGULAR, np.uint64(load_word(text, at)).view(np.float64)
 
 
 @inlined
-def read_branch(program, text, at, size, union):  # type: ignore[no-untyped-def]
+def read_branch(program: AvroProgram, text: UInt8s, at: Int, size: Int, union: Int) -> tuple[Int, Int]:
     """Read the index of a union, and give the type of that branch."""
     at, index = read_long(text, at, size)
     if not 0 <= index < program.types[union, COUNT]:
@@ -45,7 +46,7 @@ def read_branch(program, text, at, size, union):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def read_block_count(text, at, size):  # type: ignore[no-untyped-def]
+def read_block_count(text: UInt8s, at: Int, size: Int) -> tuple[Int, Int]:
     """Read the number of items in the next block of an array or map. A negative count is followed by a byte size."""
     at, count = read_long(text, at, size)
     if at >= 0 and count < 0:
@@ -54,14 +55,14 @@ def read_block_count(text, at, size):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def read_bytes(text, at, size):  # type: ignore[no-untyped-def]
+def read_bytes(text: UInt8s, at: Int, size: Int) -> tuple[Int, Int]:
     """Return the start and the end of length-prefixed bytes."""
     at, count = read_long(text, at, size)
     return at, at + count if at >= 0 and 0 <= count <= size - at else IRREGULAR
 
 
 @kernel
-def read_text(text, at, size):  # type: ignore[no-untyped-def]
+def read_text(text: UInt8s, at: Int, size: Int) -> tuple[Int, Int]:
     """Like `read_bytes`, for bytes that must be UTF-8."""
     start, stop = read_bytes(text, at, size)
     at = start

@@ -24,6 +24,7 @@ from tocsin.index.events.decoding.avro_program import (
     STRING,
     UNION,
     UNSET,
+    AvroProgram,
 )
 from tocsin.index.events.decoding.avro_readers import (
     read_block_count,
@@ -43,6 +44,7 @@ from tocsin.index.events.decoding.scan_state import (
     SCANNED,
     SERIAL,
     TYPE,
+    Scan,
     add_entry,
     add_node,
     begin_record,
@@ -62,12 +64,8 @@ from tocsin.index.events.decoding.scan_state import (
 )
 from tocsin.index.events.encoding import RAW, SHARED_WEIGHT, TEXT, VALUE, VALUE_WEIGHT
 from tocsin.index.events.name_table import ABSENT, FULL, find_name
-from tocsin.index.primitives.columns.byte_access import (
-    copy_bytes,
-    load_bytes,
-    store_word,
-    word_of,
-)
+from tocsin.index.primitives.columns.byte_access import copy_bytes, load_bytes, store_word, word_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT
 from tocsin.schemas.functions import record_types
@@ -81,7 +79,9 @@ _TYPED_WORD, _TYPED_BYTES = word_of(record_types.TYPED.encode()), len(record_typ
 
 
 @kernel
-def scan_avro(program, is_generic, scan, data, offsets, rows, prefix_bytes):  # type: ignore[no-untyped-def]
+def scan_avro(
+    program: AvroProgram, is_generic: Bool, scan: Scan, data: UInt8s, offsets: Int64s, rows: Int64s, prefix_bytes: Int
+) -> Bool:
     """Scan the given rows of a column, each from after its prefix. Return False if a buffer of ``scan`` is too small.
 
     With ``is_generic``, the schema is ``event.avsc``: the attributes are its first field, then come weights and top.
@@ -106,7 +106,7 @@ def scan_avro(program, is_generic, scan, data, offsets, rows, prefix_bytes):  # 
 
 
 @kernel
-def _read_fields(program, scan, type_, size):  # type: ignore[no-untyped-def]
+def _read_fields(program: AvroProgram, scan: Scan, type_: Int, size: Int) -> Int:
     """Read a record or a map from the start of ``scan.text``. Return its end, `IRREGULAR` or `FULL`."""
     text, path, frames, types = scan.text, scan.path, scan.frames, program.types
     at, depth, values = 0, 0, 0
@@ -197,7 +197,7 @@ def _read_fields(program, scan, type_, size):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _mark_typed(scan):  # type: ignore[no-untyped-def]
+def _mark_typed(scan: Scan) -> Int:
     """Add the attribute that tells ``*`` to omit type names, if the name table takes it. Return 0 or `FULL`."""
     store_word(scan.path, 0, _TYPED_WORD)
     name = find_name(scan.names, scan.path, 0, _TYPED_BYTES)
@@ -209,7 +209,7 @@ def _mark_typed(scan):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _add_type(program, scan, type_, length, depth):  # type: ignore[no-untyped-def]
+def _add_type(program: AvroProgram, scan: Scan, type_: Int, length: Int, depth: Int) -> Int:
     """Add the name of a type, if it has one, below ``scan.path[:length]``. Return 0, `IRREGULAR` or `FULL`."""
     text = program.types[type_, FULL_NAME]
     if text < 0:
@@ -234,7 +234,7 @@ def _add_type(program, scan, type_, length, depth):  # type: ignore[no-untyped-d
 
 
 @kernel
-def _add_decimal(scan, at, size, name, converter, depth):  # type: ignore[no-untyped-def]
+def _add_decimal(scan: Scan, at: Int, size: Int, name: Int, converter: Int, depth: Int) -> Int:
     """Add the number of the record at ``at``, which has a scale and the digits. The result is as for `_add_type`."""
     at, scale = read_long(scan.text, at, size)
     if at < 0:
@@ -253,7 +253,7 @@ def _add_decimal(scan, at, size, name, converter, depth):  # type: ignore[no-unt
 
 
 @inlined
-def _read_scalar(program, scan, at, size, type_):  # type: ignore[no-untyped-def]
+def _read_scalar(program: AvroProgram, scan: Scan, at: Int, size: Int, type_: Int) -> tuple[Int, Int]:
     """Write a value's key, or its converter's input, for the next entry.
 
     Return the end of the value, `IRREGULAR` or `FULL`, and the end of the key.
@@ -298,7 +298,7 @@ def _read_scalar(program, scan, at, size, type_):  # type: ignore[no-untyped-def
 
 
 @kernel
-def _read_weights(program, scan, at, size):  # type: ignore[no-untyped-def]
+def _read_weights(program: AvroProgram, scan: Scan, at: Int, size: Int) -> Int:
     """Read the field ``weights`` of ``event.avsc``. Return its end, `IRREGULAR` or `FULL`."""
     text = scan.text
     at, type_ = read_branch(program, text, at, size, program.child_type[1])
@@ -327,7 +327,7 @@ def _read_weights(program, scan, at, size):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_value_weights(program, scan, at, size, values, name):  # type: ignore[no-untyped-def]
+def _read_value_weights(program: AvroProgram, scan: Scan, at: Int, size: Int, values: Int, name: Int) -> Int:
     """Read an array of pairs of a weight and a value of the union ``values``. The result is as for `_read_weights`."""
     first, left = entry_count(scan), 0
     while True:
@@ -346,7 +346,7 @@ def _read_value_weights(program, scan, at, size, values, name):  # type: ignore[
 
 
 @kernel
-def _read_weight(scan, at, size, name, role, key_stop):  # type: ignore[no-untyped-def]
+def _read_weight(scan: Scan, at: Int, size: Int, name: Int, role: Int, key_stop: Int) -> Int:
     if not has_room(scan, 1, key_stop - key_start(scan)):
         return FULL
     at, weight = read_double(scan.text, at, size)
@@ -355,7 +355,7 @@ def _read_weight(scan, at, size, name, role, key_stop):  # type: ignore[no-untyp
 
 
 @inlined
-def _read_top(scan, at, record):  # type: ignore[no-untyped-def]
+def _read_top(scan: Scan, at: Int, record: Int) -> Int:
     """Read the field ``top`` of ``event.avsc``, a union of null and long. The caller checks its end."""
     if scan.text[at] != 2:
         return at + 1 if scan.text[at] == 0 else IRREGULAR
@@ -365,5 +365,5 @@ def _read_top(scan, at, record):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _first_child(program, type_):  # type: ignore[no-untyped-def]
+def _first_child(program: AvroProgram, type_: Int) -> Int:
     return program.child_type[program.types[type_, FIRST]]

@@ -16,8 +16,9 @@ from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
 from tocsin.index.primitives.columns.byte_access import PADDING
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
-from tocsin.index.primitives.columns.terms import Int32s, text_bytes
+from tocsin.index.primitives.columns.terms import text_bytes
 from tocsin.index.primitives.columns.value_rows import value_rows
+from tocsin.index.primitives.jit.annotations import Int32s
 from tocsin.schemas.codecs.flatten import widen
 from tocsin.schemas.records import Event
 from tocsin.schemas.values import Value

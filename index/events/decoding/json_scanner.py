@@ -54,7 +54,7 @@ from tocsin.index.events.decoding.scan_state import (
 from tocsin.index.events.encoding import RAW, SHARED_WEIGHT, TEXT, VALUE, VALUE_WEIGHT
 from tocsin.index.events.name_table import ABSENT, FULL
 from tocsin.index.primitives.columns.byte_access import copy_bytes, load_bytes, load_word, word_of
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT
 from tocsin.schemas.codecs.registry.framing import PREFIX_BYTES
@@ -92,7 +92,7 @@ def scan_json(scan: Scan, data: UInt8s, offsets: Int64s, rows: Int64s, prefix_by
 
 
 @kernel
-def scan_records(scan, records):  # type: ignore[no-untyped-def]
+def scan_records(scan: Scan, records: Records) -> Int:
     """Scan `Records`. Return 0 if their entries can be encoded as they are."""
     data, offsets, prefix_bytes = records.data, records.offsets, records.numbers[PREFIX_LENGTH]
     rows = records.rows[: records.numbers[RECORD_COUNT]]
@@ -115,7 +115,7 @@ def scan_records(scan, records):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _scan_record(scan, record, size):  # type: ignore[no-untyped-def]
+def _scan_record(scan: Scan, record: Int, size: Int) -> Int:
     """Scan ``scan.text[:size]``, and return the record's status, `IRREGULAR` or `FULL`."""
     text, path, frames = scan.text, scan.path, scan.frames
     at = skip_space(text, PREFIX_BYTES if text[0] == 0 else 0)
@@ -181,7 +181,7 @@ def _scan_record(scan, record, size):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _read_member_name(scan, at, target, to):  # type: ignore[no-untyped-def]
+def _read_member_name(scan: Scan, at: Int, target: UInt8s, to: Int) -> tuple[Int, Int]:
     """Read a string and a colon. Return the position of the value, or `IRREGULAR`, and the end in ``target``."""
     text = scan.text
     if text[at] != QUOTE:
@@ -194,7 +194,7 @@ def _read_member_name(scan, at, target, to):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _read_scalar(scan, at, name):  # type: ignore[no-untyped-def]
+def _read_scalar(scan: Scan, at: Int, name: Int) -> tuple[Int, Bool]:
     """Read a value of the attribute ``name``. Return its end, or `IRREGULAR`, and whether it is a long integer."""
     text, keys = scan.text, scan.keys
     to, role, is_long = key_start(scan), VALUE, False
@@ -224,7 +224,7 @@ def _read_scalar(scan, at, name):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_non_finite(scan, at, name):  # type: ignore[no-untyped-def]
+def _read_non_finite(scan: Scan, at: Int, name: Int) -> Int:
     """Read NaN or an infinity as `tocsin.schemas.codecs.json_repair` does. Return its end, or `IRREGULAR`."""
     if load_bytes(scan.text, at, 3) == _NAN:
         add_node(scan, name, NULL)
@@ -240,7 +240,7 @@ def _read_non_finite(scan, at, name):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_top(scan, at, record):  # type: ignore[no-untyped-def]
+def _read_top(scan: Scan, at: Int, record: Int) -> Int:
     """Read the value of ``$top``. Return its end, or `IRREGULAR`."""
     if load_bytes(scan.text, at, 4) == _NULL:
         scan.top[record] = 0
@@ -251,7 +251,7 @@ def _read_top(scan, at, record):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_weights(scan, at):  # type: ignore[no-untyped-def]
+def _read_weights(scan: Scan, at: Int) -> Int:
     """Read the value of ``$weights``. Return its end, `IRREGULAR` or `FULL`."""
     text = scan.text
     if text[at] != _BEGIN_OBJECT:
@@ -273,7 +273,7 @@ def _read_weights(scan, at):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_value_weights(scan, at, name):  # type: ignore[no-untyped-def]
+def _read_value_weights(scan: Scan, at: Int, name: Int) -> Int:
     """Read an object of per-value weights. Return its end, or `IRREGULAR`.
 
     A key stands for a string, and also for the number or boolean that it spells. Quoted keys are irregular.
@@ -303,7 +303,7 @@ def _read_value_weights(scan, at, name):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _may_nest_weights(scan, first):  # type: ignore[no-untyped-def]
+def _may_nest_weights(scan: Scan, first: Int) -> Bool:
     """Return whether an entry from ``first`` on is a per-value weight of a name without values, such as an object's."""
     serial = next_serial(scan)
     for entry in range(first, entry_count(scan)):
@@ -317,13 +317,13 @@ def _may_nest_weights(scan, first):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_weight(text, at):  # type: ignore[no-untyped-def]
+def _read_weight(text: UInt8s, at: Int) -> tuple[Int, float]:
     at, kind, _, weight = read_number(text, at)
     return at if kind <= ROUNDED and abs(weight) <= WEIGHT_LIMIT else IRREGULAR, weight
 
 
 @kernel
-def _next_member(text, at, is_first):  # type: ignore[no-untyped-def]
+def _next_member(text: UInt8s, at: Int, is_first: Bool) -> tuple[Int, Bool]:
     """Advance from an opening brace or the end of a value. Return the position and whether a member starts there."""
     if at < 0:
         return at, False

@@ -7,8 +7,9 @@ from fractions import Fraction
 import numpy as np
 from numba.cpython.unsafe.numbers import leading_zeros
 
-from tocsin.index.events.decoding.scan_state import DOT, IRREGULAR
+from tocsin.index.events.decoding.scan_state import DOT, IRREGULAR, Scan
 from tocsin.index.primitives.columns.byte_access import CHUNK, copy_chunk, multiply_high, utf8_length
+from tocsin.index.primitives.jit.annotations import Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 QUOTE, MINUS, SPACE, _BACKSLASH, _PLUS, _ZERO, _E, _U, _TAB, _NEWLINE, _RETURN = b'"- \\+0eu\t\n\r'
@@ -46,7 +47,7 @@ _SCALES = np.array([scale for _, scale in _POWERS])
 
 
 @inlined
-def skip_space(text, at):  # type: ignore[no-untyped-def]
+def skip_space(text: UInt8s, at: Int) -> Int:
     """Return the position of the next byte that is not whitespace."""
     while text[at] <= SPACE:
         byte = text[at]
@@ -57,7 +58,7 @@ def skip_space(text, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def read_string(scan, at, target, to):  # type: ignore[no-untyped-def]
+def read_string(scan: Scan, at: Int, target: UInt8s, to: Int) -> tuple[Int, Int]:
     """Unescape the string of ``scan.text`` whose content starts at ``at`` into ``target``, from ``to`` on.
 
     Return the position after the closing quote, or `IRREGULAR`, and the end in ``target``. The result is never longer
@@ -78,7 +79,7 @@ def read_string(scan, at, target, to):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_special(scan, at, target, to):  # type: ignore[no-untyped-def]
+def _read_special(scan: Scan, at: Int, target: UInt8s, to: Int) -> tuple[Int, Int]:
     """Copy one escape sequence or a run of non-ASCII characters. The result is as for `read_string`."""
     text = scan.text
     if text[at] == _BACKSLASH:
@@ -99,7 +100,7 @@ def _read_special(scan, at, target, to):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _read_code_point(text, at):  # type: ignore[no-untyped-def]
+def _read_code_point(text: UInt8s, at: Int) -> tuple[Int, Int]:
     """Read a Unicode escape or a surrogate pair. An unpaired surrogate gives U+FFFD, and bad digits a negative code."""
     code = _read_hex(text, at + 2)
     if not 0xD800 <= code <= 0xDFFF:
@@ -112,12 +113,12 @@ def _read_code_point(text, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _read_hex(text, at):  # type: ignore[no-untyped-def]
+def _read_hex(text: UInt8s, at: Int) -> Int:
     return _HEX[text[at]] << 12 | _HEX[text[at + 1]] << 8 | _HEX[text[at + 2]] << 4 | _HEX[text[at + 3]]
 
 
 @inlined
-def _write_utf8(target, to, code):  # type: ignore[no-untyped-def]
+def _write_utf8(target: UInt8s, to: Int, code: Int) -> Int:
     if code < 0x80:
         target[to] = code
         return to + 1
@@ -129,7 +130,7 @@ def _write_utf8(target, to, code):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def read_number(text, at):  # type: ignore[no-untyped-def]
+def read_number(text: UInt8s, at: Int) -> tuple[Int, Int, Int, float]:
     """Return the position after a number, its kind, its value if it is `WHOLE`, and its value as a double."""
     is_negative = text[at] == MINUS
     first = at + np.int64(is_negative)
@@ -149,7 +150,7 @@ def read_number(text, at):  # type: ignore[no-untyped-def]
         at, magnitude = _read_digits(text, start, np.uint64(0))
         if at == start or at - start > 4:
             return at, NOT_A_NUMBER if at == start else EXTREME, 0, 0.0
-        power = -np.int64(magnitude) if sign == MINUS else np.int64(magnitude)  # type: ignore[assignment]
+        power = -np.int64(magnitude) if sign == MINUS else np.int64(magnitude)
     if whole + power > 308 or at - first > 400:
         return at, EXTREME, 0, 0.0
     if at - first == whole:
@@ -166,7 +167,7 @@ def read_number(text, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _read_digits(text, at, number):  # type: ignore[no-untyped-def]
+def _read_digits(text: UInt8s, at: Int, number: np.uint64) -> tuple[Int, np.uint64]:
     """Append a run of digits to ``number``, modulo 2**64."""
     while _ZERO <= text[at] <= _ZERO + 9:
         number = number * np.uint64(10) + np.uint64(text[at] - _ZERO)
@@ -175,7 +176,7 @@ def _read_digits(text, at, number):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _nearest_double(digits, exponent):  # type: ignore[no-untyped-def]
+def _nearest_double(digits: np.uint64, exponent: Int) -> float:
     """Return the double nearest to ``digits * 10**exponent``, or -1 for about one number in 700.
 
     Both the table and the product are truncated, so the exact significand is between ``low`` and ``low + 2``. Rounding
@@ -183,7 +184,7 @@ def _nearest_double(digits, exponent):  # type: ignore[no-untyped-def]
     """
     if digits == np.uint64(0):
         return 0.0
-    if abs(exponent) > _MAX_POWER:
+    if abs(exponent) > _MAX_POWER:  # type: ignore[operator]
         return -1.0
     shift = np.uint64(leading_zeros(digits))  # type: ignore[call-arg]
     low = multiply_high(digits << shift, _SIGNIFICANDS[exponent + _MAX_POWER])

@@ -15,16 +15,8 @@ import numpy.typing as npt
 from tocsin.index.events.block_arrays import UNKNOWN
 from tocsin.index.events.encoding import BOOLEAN, DOUBLE, INTEGER, RAW
 from tocsin.index.events.name_table import ABSENT, FULL, NameTable, find_name
-from tocsin.index.primitives.columns.byte_access import (
-    PADDING,
-    load_bytes,
-    load_word,
-    same_bytes,
-    store_word,
-    word_of,
-)
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.columns.byte_access import PADDING, load_bytes, load_word, same_bytes, store_word, word_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 IRREGULAR = FULL - 1
@@ -106,7 +98,7 @@ class Scan(NamedTuple):
 
 
 @inlined
-def begin_scan(scan, offsets, rows):  # type: ignore[no-untyped-def]
+def begin_scan(scan: Scan, offsets: Int64s, rows: Int64s) -> Bool:
     """Discard the entries of the last scan. Return whether there is space for the records that are within limits."""
     scan.counters[_ENTRIES] = scan.counters[IRREGULARS] = 0
     fits = len(rows) <= len(scan.status)
@@ -116,7 +108,7 @@ def begin_scan(scan, offsets, rows):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def copy_padded(data: UInt8s, start: int, size: int, text: UInt8s) -> None:
+def copy_padded(data: UInt8s, start: Int, size: Int, text: UInt8s) -> None:
     """Copy ``size`` bytes of ``data`` to ``text``, followed by `PADDING` zeros."""
     for i in range(size):
         text[i] = data[start + i]
@@ -125,14 +117,14 @@ def copy_padded(data: UInt8s, start: int, size: int, text: UInt8s) -> None:
 
 
 @inlined
-def begin_record(scan, record, data, start, size):  # type: ignore[no-untyped-def]
+def begin_record(scan: Scan, record: Int, data: UInt8s, start: Int, size: Int) -> None:
     """Copy ``size`` bytes of ``data`` to ``scan.text``."""
     copy_padded(data, start, size, scan.text)
     scan.top[record] = 0
 
 
 @inlined
-def end_record(scan, record, row, first, status):  # type: ignore[no-untyped-def]
+def end_record(scan: Scan, record: Int, row: Int, first: Int, status: Int) -> None:
     """Keep the entries from ``first`` on, or discard them if ``status`` is negative."""
     if status < 0:
         scan.counters[_ENTRIES] = first
@@ -144,32 +136,32 @@ def end_record(scan, record, row, first, status):  # type: ignore[no-untyped-def
 
 
 @inlined
-def entry_count(scan):  # type: ignore[no-untyped-def]
+def entry_count(scan: Scan) -> Int:
     """Return the number of entries so far."""
     return scan.counters[_ENTRIES]
 
 
 @inlined
-def next_serial(scan):  # type: ignore[no-untyped-def]
+def next_serial(scan: Scan) -> Int:
     """Return the serial number of a new object. It is positive."""
     scan.counters[_OBJECTS] += 1
     return scan.counters[_OBJECTS]
 
 
 @inlined
-def has_room(scan, entries, key_bytes):  # type: ignore[no-untyped-def]
+def has_room(scan: Scan, entries: Int, key_bytes: Int) -> Bool:
     """Return whether this many more entries and key bytes fit."""
     return entry_count(scan) + entries <= len(scan.name) and key_start(scan) + key_bytes + PADDING <= len(scan.keys)
 
 
 @inlined
-def key_start(scan):  # type: ignore[no-untyped-def]
+def key_start(scan: Scan) -> Int:
     """Return where the key of the next entry must be written."""
     return scan.offsets[entry_count(scan)]
 
 
 @inlined
-def add_entry(scan, name, role, weight, key_stop):  # type: ignore[no-untyped-def]
+def add_entry(scan: Scan, name: Int, role: Int, weight: float, key_stop: Int) -> None:
     """Append an entry whose key has been written from `key_start` to ``key_stop``."""
     entry = entry_count(scan)
     scan.name[entry], scan.role[entry], scan.weight[entry] = name, role, weight
@@ -178,14 +170,14 @@ def add_entry(scan, name, role, weight, key_stop):  # type: ignore[no-untyped-de
 
 
 @inlined
-def add_node(scan, name, kind):  # type: ignore[no-untyped-def]
+def add_node(scan: Scan, name: Int, kind: Int) -> None:
     """Append a node, if the structure at this name is needed."""
     if 0 <= name < scan.paths:
         add_entry(scan, name, kind, 1.0, key_start(scan))
 
 
 @inlined
-def check_dots(scan, start, length):  # type: ignore[no-untyped-def]
+def check_dots(scan: Scan, start: Int, length: Int) -> None:
     """Append an `UNKNOWN` node if the field name ``scan.path[start:length]`` has a dot that ends a projected path.
 
     Such a name implies an object, which has no node.
@@ -199,7 +191,7 @@ def check_dots(scan, start, length):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _implies_path(scan, start, length):  # type: ignore[no-untyped-def]
+def _implies_path(scan: Scan, start: Int, length: Int) -> Bool:
     found = False
     for at in range(start, length):
         found |= scan.path[at] == DOT and 0 <= find_name(scan.names, scan.path, 0, at) < scan.paths
@@ -207,14 +199,14 @@ def _implies_path(scan, start, length):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def write_boolean(keys, to, truth):  # type: ignore[no-untyped-def]
+def write_boolean(keys: UInt8s, to: Int, truth: Bool) -> Int:
     """Write the key of a boolean, and return its end."""
     keys[to], keys[to + 1] = BOOLEAN, truth
     return to + 2
 
 
 @inlined
-def write_integer(keys, to, number):  # type: ignore[no-untyped-def]
+def write_integer(keys: UInt8s, to: Int, number: Int) -> Int:
     """Write the key of an integer, and return its end."""
     keys[to] = INTEGER
     store_word(keys, to + 1, number)
@@ -222,7 +214,7 @@ def write_integer(keys, to, number):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def write_double(keys, to, number):  # type: ignore[no-untyped-def]
+def write_double(keys: UInt8s, to: Int, number: float) -> Int:
     """Write the key of a double, and return its end."""
     if number != number:
         return to
@@ -234,7 +226,7 @@ def write_double(keys, to, number):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def find_member(scan, stamps, length, serial):  # type: ignore[no-untyped-def]
+def find_member(scan: Scan, stamps: Int64s, length: Int, serial: Int) -> Int:
     """Look up ``scan.path[:length]`` as a member of the object ``serial``, like `find_name`.
 
     A name that has occurred since the object began is `IRREGULAR`, because a duplicate replaces the earlier values.
@@ -248,7 +240,7 @@ def find_member(scan, stamps, length, serial):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def classify_member(path, length):  # type: ignore[no-untyped-def]
+def classify_member(path: UInt8s, length: Int) -> Int:
     """Classify the name of a top-level field. `RESERVED` names start with NUL, ``$weights.`` or ``$top.``."""
     if length == 0 or path[0] > _DOLLAR:
         return ORDINARY
@@ -260,7 +252,7 @@ def classify_member(path, length):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def repeats_key(scan, first):  # type: ignore[no-untyped-def]
+def repeats_key(scan: Scan, first: Int) -> Bool:
     """Return whether the last entry may have the key of another entry from ``first`` on."""
     last = entry_count(scan) - 1
     if last - first > MAX_COMPARED_WEIGHTS:

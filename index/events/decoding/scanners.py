@@ -14,6 +14,7 @@ from tocsin.index.events.decoding.scan_buffers import FIRST_BYTES, BufferPool, S
 from tocsin.index.events.decoding.scan_state import IRREGULARS, UNSCANNED, Scan
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.jit.annotations import Bool
 
 if TYPE_CHECKING:
     from tocsin.index.events.decoding.avro_program import AvroProgram, Converter
@@ -43,7 +44,7 @@ class Scanner(NamedTuple):
         See `ScanSettings`.
     """
 
-    kernel: Callable[[Scan, UInt8s, Int64s, Int64s, int], bool]
+    kernel: Callable[[Scan, UInt8s, Int64s, Int64s, int], Bool]
     converters: Sequence[Callable[[bytes], Any]]
     max_depth: int
 

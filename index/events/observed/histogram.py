@@ -6,7 +6,7 @@ import msgspec
 import numpy as np
 import numpy.typing as npt
 
-Float64s = npt.NDArray[np.float64]
+from tocsin.index.primitives.jit.annotations import Float64s
 
 CELLS = 64
 """Any two adjacent buckets hold more than 1 / CELLS of the weight, so there are at most 2 * CELLS buckets."""

@@ -11,8 +11,9 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin._compat.retirement import RetiredMethod
-from tocsin.index.events.observed.histogram import CumulativeHistogram, Float64s
+from tocsin.index.events.observed.histogram import CumulativeHistogram
 from tocsin.index.events.observed.statistics import AttributeStatistics, EventStatistics, attribute_key, bounded_key
+from tocsin.index.primitives.jit.annotations import Float64s
 
 _TEXT = b"s"
 """The first of the canonical bytes of a string."""

@@ -45,8 +45,8 @@ from tocsin.index.events.transcoding.json_values import (
     write_unsigned,
 )
 from tocsin.index.primitives.columns.byte_access import PADDING, copy_bytes, hash_bytes, load_word, store_word, word_of
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s
-from tocsin.index.primitives.jit.annotations import Int
+from tocsin.index.primitives.columns.byte_rows import Offsets
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 HOLE, UNSIGNED, DATE, TIME_OF_DAY, TIMESTAMP, LOCAL_TIMESTAMP, SECONDS_AND_NANOS, DECIMAL, BIG_DECIMAL = range(9)
@@ -107,8 +107,8 @@ class JsonOutput(NamedTuple):
 
 @kernel
 def write_records(
-    program: AvroProgram, data: UInt8s, offsets: Int64s, rows: Int64s, prefix_bytes: int, output: JsonOutput
-) -> int:
+    program: AvroProgram, data: UInt8s, offsets: Offsets, rows: Int64s, prefix_bytes: Int, output: JsonOutput
+) -> Int:
     """Write the given rows of a column, each from after its prefix, until the output is full. Return how many are done.
 
     The texts of ``program`` must be JSON strings. A record that does not fit alone is left to the reference.
@@ -132,13 +132,13 @@ def write_records(
 
 
 @inlined
-def _has_room(output: JsonOutput, to: int, count: int) -> bool:
+def _has_room(output: JsonOutput, to: Int, count: Int) -> Bool:
     """Return whether ``count`` bytes fit, followed by a value and the ends of all containers."""
     return to + count + MAX_VALUE_BYTES + 2 * len(output.frames) + PADDING <= len(output.out)
 
 
 @kernel
-def _write_record(program: AvroProgram, output: JsonOutput, size: int, to: int) -> int:
+def _write_record(program: AvroProgram, output: JsonOutput, size: Int, to: Int) -> Int:
     """Write the record in ``output.text``. Return its end in ``out``, `IRREGULAR` or `FULL`."""
     text, out, frames, types = output.text, output.out, output.frames, program.types
     at, depth, type_ = 0, 0, 0
@@ -176,8 +176,8 @@ def _write_record(program: AvroProgram, output: JsonOutput, size: int, to: int) 
 
 @inlined
 def _close_containers(
-    program: AvroProgram, output: JsonOutput, at: int, size: int, to: int, depth: int
-) -> tuple[int, int, int]:
+    program: AvroProgram, output: JsonOutput, at: Int, size: Int, to: Int, depth: Int
+) -> tuple[Int, Int, Int]:
     """End the complete containers. Return the positions in the record and in ``out``, and the depth."""
     frames = output.frames
     while depth:
@@ -196,8 +196,8 @@ def _close_containers(
 
 @inlined
 def _begin_child(
-    program: AvroProgram, output: JsonOutput, at: int, size: int, to: int, depth: int
-) -> tuple[int, int, int]:
+    program: AvroProgram, output: JsonOutput, at: Int, size: Int, to: Int, depth: Int
+) -> tuple[Int, Int, Int]:
     """Write the name of a container's next child. Return the two positions, as `_write_scalar` does, and its type."""
     parent, left = output.frames[depth, _TYPE], output.frames[depth, _LEFT]
     kind, child = program.types[parent, KIND], program.types[parent, FIRST]
@@ -216,7 +216,7 @@ def _begin_child(
 
 
 @kernel
-def _add_key(output: JsonOutput, start: int, stop: int, first_key: int) -> bool:
+def _add_key(output: JsonOutput, start: Int, stop: Int, first_key: Int) -> Bool:
     """Note a map's key. Return False for too many, or if it may be a repeat, which replaces the earlier value."""
     count, hashed = output.counters[_KEYS], hash_bytes(output.seed, 0, output.text, start, stop - start)
     if count == len(output.keys):
@@ -229,7 +229,7 @@ def _add_key(output: JsonOutput, start: int, stop: int, first_key: int) -> bool:
 
 
 @inlined
-def _copy_text(program: AvroProgram, output: JsonOutput, child: int, to: int) -> int:
+def _copy_text(program: AvroProgram, output: JsonOutput, child: Int, to: Int) -> Int:
     """Write the name of a field or a symbol."""
     start = program.offsets[child]
     count = program.offsets[child + 1] - start
@@ -237,13 +237,13 @@ def _copy_text(program: AvroProgram, output: JsonOutput, child: int, to: int) ->
 
 
 @kernel
-def _write_text(output: JsonOutput, start: int, stop: int, to: int) -> int:
+def _write_text(output: JsonOutput, start: Int, stop: Int, to: Int) -> Int:
     has_room = _has_room(output, to, MAX_ESCAPE_BYTES * (stop - start))
     return write_string(output.text, start, stop, output.out, to) if has_room else FULL
 
 
 @inlined
-def _write_scalar(program: AvroProgram, output: JsonOutput, at: int, size: int, type_: int, to: int) -> tuple[int, int]:
+def _write_scalar(program: AvroProgram, output: JsonOutput, at: Int, size: Int, type_: Int, to: Int) -> tuple[Int, Int]:
     """Write a value. Return its end in the record, or `IRREGULAR`, and its end in ``out``, `IRREGULAR` or `FULL`."""
     text, out = output.text, output.out
     kind, count, converter = program.types[type_, KIND], program.types[type_, COUNT], program.types[type_, CONVERTER]
@@ -275,7 +275,7 @@ def _write_scalar(program: AvroProgram, output: JsonOutput, at: int, size: int, 
 
 
 @kernel
-def _write_long(output: JsonOutput, number: int, converter: int, to: int) -> Int:
+def _write_long(output: JsonOutput, number: Int, converter: Int, to: Int) -> Int:
     """Write an integer that has a logical type."""
     out, form, end = output.out, output.forms[converter, FORM], np.int64(IRREGULAR)
     if form == UNSIGNED:
@@ -297,7 +297,7 @@ def _write_long(output: JsonOutput, number: int, converter: int, to: int) -> Int
 
 
 @kernel
-def _write_bytes(output: JsonOutput, start: int, stop: int, converter: int, to: int) -> Int:
+def _write_bytes(output: JsonOutput, start: Int, stop: Int, converter: Int, to: Int) -> Int:
     """Write the value whose converter takes ``output.text[start:stop]``."""
     text, out, form, end = output.text, output.out, output.forms[converter, FORM], np.int64(IRREGULAR)
     if form == DECIMAL:
@@ -317,7 +317,7 @@ def _write_bytes(output: JsonOutput, start: int, stop: int, converter: int, to: 
 
 
 @kernel
-def _write_variable_decimal(output: JsonOutput, at: int, size: int, converter: int, to: int) -> tuple[int, int]:
+def _write_variable_decimal(output: JsonOutput, at: Int, size: Int, converter: Int, to: Int) -> tuple[Int, Int]:
     """Write a record of a scale and digits. The result is as for `_write_scalar`."""
     at, scale = read_long(output.text, at, size)
     start, stop = read_bytes(output.text, max(at, 0), size)
@@ -333,7 +333,7 @@ def _write_variable_decimal(output: JsonOutput, at: int, size: int, converter: i
 
 
 @inlined
-def _add_hole(output: JsonOutput, start: int, stop: int, converter: int) -> int:
+def _add_hole(output: JsonOutput, start: Int, stop: Int, converter: Int) -> Int:
     hole = output.counters[HOLES]
     if hole == len(output.holes):
         return FULL

@@ -13,7 +13,7 @@ import numpy as np
 
 from tocsin.index.events.decoding.scan_state import IRREGULAR
 from tocsin.index.primitives.columns.byte_access import CHUNK, copy_chunk, store_word, word_of
-from tocsin.index.primitives.columns.byte_rows import UInt8s
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 MAX_VALUE_BYTES = 64
@@ -38,7 +38,7 @@ _POWERS_OF_TEN = np.array([10**exponent for exponent in range(20)], np.uint64)
 
 
 @inlined
-def _write_digits(number: np.uint64, width: int, out: UInt8s, to: int) -> int:
+def _write_digits(number: np.uint64, width: Int, out: UInt8s, to: Int) -> Int:
     """Write the last ``width`` digits of a number."""
     for place in range(width):
         out[to + width - 1 - place] = np.uint64(_ZERO) + number % _TEN
@@ -47,7 +47,7 @@ def _write_digits(number: np.uint64, width: int, out: UInt8s, to: int) -> int:
 
 
 @inlined
-def _count_digits(number: np.uint64) -> int:
+def _count_digits(number: np.uint64) -> Int:
     width = 1
     while width < len(_POWERS_OF_TEN) and _POWERS_OF_TEN[width] <= number:
         width += 1
@@ -55,13 +55,13 @@ def _count_digits(number: np.uint64) -> int:
 
 
 @kernel
-def write_unsigned(bits: int, out: UInt8s, to: int) -> int:
+def write_unsigned(bits: Int, out: UInt8s, to: Int) -> Int:
     """Write 64 bits as an integer without a sign."""
     return _write_digits(np.uint64(bits), _count_digits(np.uint64(bits)), out, to)
 
 
 @inlined
-def write_signed(number: int, out: UInt8s, to: int) -> int:
+def write_signed(number: Int, out: UInt8s, to: Int) -> Int:
     """Write an integer."""
     if number >= 0:
         return write_unsigned(number, out, to)
@@ -70,7 +70,7 @@ def write_signed(number: int, out: UInt8s, to: int) -> int:
 
 
 @kernel
-def write_decimal(text: UInt8s, start: int, stop: int, scale: int, out: UInt8s, to: int) -> int:
+def write_decimal(text: UInt8s, start: Int, stop: Int, scale: Int, out: UInt8s, to: Int) -> Int:
     """Write the decimal whose digits are ``text[start:stop]``, in big-endian two's complement.
 
     Return `IRREGULAR` if its digits do not fit in 63 bits, or its scale is negative or very large.
@@ -96,14 +96,14 @@ def write_decimal(text: UInt8s, start: int, stop: int, scale: int, out: UInt8s, 
 
 
 @inlined
-def _write_part(before: int, number: int, width: int, out: UInt8s, to: int) -> int:
+def _write_part(before: Int, number: Int, width: Int, out: UInt8s, to: Int) -> Int:
     """Write a character, and then a part of a date or time."""
     out[to] = before
     return _write_digits(np.uint64(number), width, out, to + 1)
 
 
 @kernel
-def _write_day(days: int, out: UInt8s, to: int) -> int:
+def _write_day(days: Int, out: UInt8s, to: Int) -> Int:
     """Write a quote and the date that is ``days`` after 1970-01-01. It must be in the years 1 to 9999."""
     # Years count from March here, so that the leap day is their last. The calendar repeats after 146,097 days.
     since_year_zero = days + 719_468
@@ -119,7 +119,7 @@ def _write_day(days: int, out: UInt8s, to: int) -> int:
 
 
 @kernel
-def _write_clock(before: int, seconds: int, nanos: int, digits: int, out: UInt8s, to: int) -> int:
+def _write_clock(before: Int, seconds: Int, nanos: Int, digits: Int, out: UInt8s, to: Int) -> Int:
     """Write a character, and then a time of day with 6 or 9 fractional digits."""
     to = _write_part(before, seconds // 3600, 2, out, to)
     to = _write_part(_COLON, seconds // 60 % 60, 2, out, to)
@@ -128,19 +128,19 @@ def _write_clock(before: int, seconds: int, nanos: int, digits: int, out: UInt8s
 
 
 @inlined
-def _close_string(out: UInt8s, to: int) -> int:
+def _close_string(out: UInt8s, to: Int) -> Int:
     out[to] = QUOTE
     return to + 1
 
 
 @inlined
-def write_date(days: int, out: UInt8s, to: int) -> int:
+def write_date(days: Int, out: UInt8s, to: Int) -> Int:
     """Write a date, or return `IRREGULAR` outside the years 1 to 9999."""
     return _close_string(out, _write_day(days, out, to)) if _FIRST_DAY <= days <= _LAST_DAY else IRREGULAR
 
 
 @inlined
-def write_time_of_day(seconds: int, nanos: int, out: UInt8s, to: int) -> int:
+def write_time_of_day(seconds: Int, nanos: Int, out: UInt8s, to: Int) -> Int:
     """Write a time since midnight, or return `IRREGULAR` if it is not within a day."""
     if not 0 <= seconds < _SECONDS_PER_DAY:
         return IRREGULAR
@@ -148,7 +148,7 @@ def write_time_of_day(seconds: int, nanos: int, out: UInt8s, to: int) -> int:
 
 
 @kernel
-def write_timestamp(seconds: int, nanos: int, digits: int, is_utc: bool, out: UInt8s, to: int) -> int:
+def write_timestamp(seconds: Int, nanos: Int, digits: Int, is_utc: Bool, out: UInt8s, to: Int) -> Int:
     """Write a time since 1970, or return `IRREGULAR` outside the years 1 to 9999 or if ``nanos`` is no fraction."""
     days = seconds // _SECONDS_PER_DAY
     if not (_FIRST_DAY <= days <= _LAST_DAY and 0 <= nanos < 10**9):
@@ -161,7 +161,7 @@ def write_timestamp(seconds: int, nanos: int, digits: int, is_utc: bool, out: UI
 
 
 @inlined
-def write_string(text: UInt8s, at: int, stop: int, out: UInt8s, to: int) -> int:
+def write_string(text: UInt8s, at: Int, stop: Int, out: UInt8s, to: Int) -> Int:
     """Write ``text[at:stop]``, which is UTF-8. The caller must have left `MAX_ESCAPE_BYTES` more for each byte."""
     out[to] = QUOTE
     to += 1

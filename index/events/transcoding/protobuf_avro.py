@@ -25,7 +25,8 @@ from tocsin.index.events.transcoding.protobuf_wire import (
     sort_entries,
 )
 from tocsin.index.primitives.columns.byte_access import PADDING, copy_bytes, store_word
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
+from tocsin.index.primitives.jit.annotations import Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 MAX_DEPTH = 64
@@ -71,12 +72,12 @@ def _rewrite_records(
     program: ProtobufProgram,
     work: Workspace,
     data: UInt8s,
-    offsets: Int64s,
+    offsets: Offsets,
     rows: Int64s,
-    prefix_bytes: int,
+    prefix_bytes: Int,
     out: UInt8s,
     lengths: Int64s,
-) -> tuple[int, int]:
+) -> tuple[Int, Int]:
     """Rewrite records while each is sure to fit, and set their ``lengths`` by row. Return their number and end."""
     to = 0
     for record in range(len(rows)):
@@ -92,7 +93,7 @@ def _rewrite_records(
 
 
 @kernel
-def _rewrite_record(program: ProtobufProgram, work: Workspace, size: int, out: UInt8s, to: int, limit: int) -> int:
+def _rewrite_record(program: ProtobufProgram, work: Workspace, size: Int, out: UInt8s, to: Int, limit: Int) -> Int:
     """Rewrite the record in ``work.text``. Return its end in ``out``, or a negative number."""
     frames, fields = work.frames, program.fields
     frames[0, _FREE] = wire.DEFAULT_ITEM + 1
@@ -123,8 +124,8 @@ def _rewrite_record(program: ProtobufProgram, work: Workspace, size: int, out: U
 
 @kernel
 def _open_message(
-    program: ProtobufProgram, work: Workspace, message: int, start: int, stop: int, depth: int, out: UInt8s, to: int
-) -> tuple[int, int]:
+    program: ProtobufProgram, work: Workspace, message: Int, start: Int, stop: Int, depth: Int, out: UInt8s, to: Int
+) -> tuple[Int, Int]:
     """Write a message that stands for one value, or add a frame for it. Return the end in ``out`` and the depth."""
     frames, inner, form = work.frames, depth + 1, program.messages[message, FORM]
     free = list_items(program, work, message, start, stop, inner, frames[depth, _FREE])
@@ -142,12 +143,12 @@ def _open_message(
 
 
 @inlined
-def _first_value(work: Workspace, depth: int, place: int) -> int:
+def _first_value(work: Workspace, depth: Int, place: Int) -> Int:
     return work.items[work.slots[depth, place, FIRST], VALUE]
 
 
 @inlined
-def _begin_field(program: ProtobufProgram, work: Workspace, depth: int, out: UInt8s, to: int) -> int:
+def _begin_field(program: ProtobufProgram, work: Workspace, depth: Int, out: UInt8s, to: Int) -> Int:
     """Move to a message's next field, and write what precedes its values."""
     frames, place = work.frames, work.frames[depth, _PLACE] + 1
     field = program.messages[frames[depth, _MESSAGE], FIRST] + place
@@ -166,7 +167,7 @@ def _begin_field(program: ProtobufProgram, work: Workspace, depth: int, out: UIn
 
 
 @inlined
-def _end_field(program: ProtobufProgram, work: Workspace, depth: int, out: UInt8s, to: int) -> int:
+def _end_field(program: ProtobufProgram, work: Workspace, depth: Int, out: UInt8s, to: Int) -> Int:
     """Write the empty block that ends the current field, if that is an array or a map with items."""
     place = work.frames[depth, _PLACE]
     if place < 0 or work.slots[depth, place, COUNT] == 0:
@@ -178,8 +179,8 @@ def _end_field(program: ProtobufProgram, work: Workspace, depth: int, out: UInt8
 
 @inlined
 def _put_scalar(
-    program: ProtobufProgram, work: Workspace, field: int, value: int, stop: int, out: UInt8s, to: int
-) -> int:
+    program: ProtobufProgram, work: Workspace, field: Int, value: Int, stop: Int, out: UInt8s, to: Int
+) -> Int:
     type_ = program.fields[field, TYPE]
     if type_ == wire.STRING or type_ == wire.BYTES:
         return _put_bytes(work.text, value, stop, out, to)
@@ -198,7 +199,7 @@ def _put_scalar(
 
 
 @kernel
-def _put_key(work: Workspace, type_: int, value: int, stop: int, out: UInt8s, to: int) -> int:
+def _put_key(work: Workspace, type_: Int, value: Int, stop: Int, out: UInt8s, to: Int) -> Int:
     """Write the key of a map as a string."""
     if type_ == wire.STRING:
         return _put_bytes(work.text, value, stop, out, to)
@@ -211,7 +212,7 @@ def _put_key(work: Workspace, type_: int, value: int, stop: int, out: UInt8s, to
 
 
 @inlined
-def _put_decimal(work: Workspace, depth: int, out: UInt8s, to: int) -> int:
+def _put_decimal(work: Workspace, depth: Int, out: UInt8s, to: Int) -> Int:
     """Write a decimal's fields ``value`` and ``scale`` as Avro's big-decimal. The precision is between them."""
     digits = work.slots[depth, 0, FIRST]
     start, stop = work.items[digits, VALUE], work.items[digits, STOP]
@@ -224,12 +225,12 @@ def _put_decimal(work: Workspace, depth: int, out: UInt8s, to: int) -> int:
 
 
 @inlined
-def _put_bytes(text: UInt8s, start: int, stop: int, out: UInt8s, to: int) -> int:
+def _put_bytes(text: UInt8s, start: Int, stop: Int, out: UInt8s, to: Int) -> Int:
     return copy_bytes(text, start, stop - start, out, _put_long(stop - start, out, to))
 
 
 @inlined
-def _put_long(number: int, out: UInt8s, to: int) -> int:
+def _put_long(number: Int, out: UInt8s, to: Int) -> Int:
     """Write a zig-zag varint."""
     bits = np.uint64(number << 1 ^ number >> 63)
     while bits > np.uint64(0x7F):

@@ -13,9 +13,9 @@ import numpy as np
 from tocsin.index.events.decoding.avro_readers import read_long
 from tocsin.index.events.decoding.scan_state import IRREGULAR
 from tocsin.index.primitives.columns.byte_access import load_bytes
-from tocsin.index.primitives.columns.byte_rows import Int64s, UInt8s, compare
+from tocsin.index.primitives.columns.byte_rows import compare
 from tocsin.index.primitives.columns.lower_bound import lower_bound
-from tocsin.index.primitives.jit.annotations import Int
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 UNSUPPORTED, DOUBLE, FLOAT, INT64, UINT64, INT32, FIXED64, FIXED32, BOOL, STRING = range(10)
@@ -99,21 +99,21 @@ class Workspace(NamedTuple):
 
 
 @inlined
-def _read_varint(text: UInt8s, at: int, stop: int) -> tuple[int, int]:
+def _read_varint(text: UInt8s, at: Int, stop: Int) -> tuple[Int, Int]:
     """Return the end, or `IRREGULAR`, and the 64 bits."""
     at, number = read_long(text, at, stop)
     return at, number << 1 ^ number >> 63  # undoes Avro's zig-zag
 
 
 @inlined
-def _read_short_varint(text: UInt8s, at: int, stop: int) -> tuple[int, int]:
+def _read_short_varint(text: UInt8s, at: Int, stop: Int) -> tuple[Int, Int]:
     """Read a tag or a size. Parsers differ on those that are padded to more than five bytes, or exceed 31 bits."""
     end, number = _read_varint(text, at, stop)
     return end if end <= at + 5 and 0 <= number < 2**31 else IRREGULAR, number
 
 
 @inlined
-def _read_value(text: UInt8s, at: int, stop: int, wire_type: int) -> tuple[int, Int]:
+def _read_value(text: UInt8s, at: Int, stop: Int, wire_type: Int) -> tuple[Int, Int]:
     """Return the end of a value, or `IRREGULAR`, and its bits or the start of its bytes."""
     if wire_type == _VARINT:
         return _read_varint(text, at, stop)
@@ -125,7 +125,7 @@ def _read_value(text: UInt8s, at: int, stop: int, wire_type: int) -> tuple[int, 
 
 
 @inlined
-def find_number(program: ProtobufProgram, message: int, number: int, guess: int) -> int:
+def find_number(program: ProtobufProgram, message: Int, number: Int, guess: Int) -> Int:
     """Return the index of a message's field in ``program.numbers``, or -1. ``guess`` is tried first."""
     first = program.messages[message, FIRST]
     stop = first + program.messages[message, COUNT]
@@ -136,7 +136,7 @@ def find_number(program: ProtobufProgram, message: int, number: int, guess: int)
 
 
 @inlined
-def normalize(type_: int, bits: int) -> Int:
+def normalize(type_: Int, bits: Int) -> Int:
     """Return the number that the bits on the wire stand for. One of 64 bits without a sign keeps its bits."""
     if (type_ == INT32) | (type_ == SFIXED32) | (type_ == ENUM):
         return np.int64(np.int32(bits))
@@ -149,8 +149,8 @@ def normalize(type_: int, bits: int) -> Int:
 
 @kernel
 def list_items(
-    program: ProtobufProgram, work: Workspace, message: int, at: int, stop: int, depth: int, free: int
-) -> int:
+    program: ProtobufProgram, work: Workspace, message: Int, at: Int, stop: Int, depth: Int, free: Int
+) -> Int:
     """Fill the slots of ``depth`` for the message in ``text[at:stop]``, and add its values from the item ``free`` on.
 
     Return the next free item, or `IRREGULAR`.
@@ -179,14 +179,14 @@ def list_items(
 def _add_values(
     program: ProtobufProgram,
     work: Workspace,
-    first: int,
-    place: int,
-    wire_type: int,
-    value: int,
-    stop: int,
-    depth: int,
-    free: int,
-) -> int:
+    first: Int,
+    place: Int,
+    wire_type: Int,
+    value: Int,
+    stop: Int,
+    depth: Int,
+    free: Int,
+) -> Int:
     """Add one occurrence of the field ``first + place``. The result is as for `list_items`."""
     items, slots, field = work.items, work.slots, first + place
     expected = WIRE_TYPES[program.fields[field, TYPE]]
@@ -217,8 +217,8 @@ def _add_values(
 
 @kernel
 def sort_entries(
-    program: ProtobufProgram, work: Workspace, entry: int, first: int, count: int, depth: int, free: int
-) -> bool:
+    program: ProtobufProgram, work: Workspace, entry: Int, first: Int, count: Int, depth: Int, free: Int
+) -> Bool:
     """Sort the items of a map by key, with the slots of ``depth`` and the items from ``free`` on as scratch space.
 
     Return False if an entry is irregular or a key is repeated.
@@ -246,7 +246,7 @@ def sort_entries(
 
 
 @inlined
-def _compare_keys(work: Workspace, key_type: int, item: int, other: int) -> int:
+def _compare_keys(work: Workspace, key_type: Int, item: Int, other: Int) -> Int:
     text, items = work.text, work.items
     key, other_key = items[item, _KEY], items[other, _KEY]
     if key_type == STRING:

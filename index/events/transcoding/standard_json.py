@@ -5,7 +5,8 @@ from __future__ import annotations
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _NAN, _INFINITY, _SURROGATE, _UPPER_SURROGATE = (tuple(start) for start in (b"NaN", b"Inf", b"\\ud", b"\\uD"))
@@ -23,12 +24,12 @@ def find_standard(values: ByteRows, rows: Int64s) -> npt.NDArray[np.bool_]:
 
 
 @inlined
-def _starts_with(text: UInt8s, at: int, start: tuple[int, int, int]) -> bool:
+def _starts_with(text: UInt8s, at: Int, start: tuple[int, ...]) -> Bool:
     return (text[at] == start[0]) & (text[at + 1] == start[1]) & (text[at + 2] == start[2])
 
 
 @kernel
-def _find_standard(data: UInt8s, offsets: Int64s, rows: Int64s, is_standard: npt.NDArray[np.bool_]) -> None:
+def _find_standard(data: UInt8s, offsets: Offsets, rows: Int64s, is_standard: Bools) -> None:
     for record in range(len(rows)):
         text = data[offsets[rows[record]] : offsets[rows[record] + 1]]
         is_doubtful = False

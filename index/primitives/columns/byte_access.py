@@ -7,13 +7,14 @@ bytes. Each wide access first reads its last byte by index. The compiler removes
 from __future__ import annotations
 
 import secrets
+from typing import Any
 
 import numpy as np
 from llvmlite import ir
 from numba import types
-from numba.extending import intrinsic
 
-from tocsin.index.primitives.columns.byte_rows import UInt8s
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt8s
+from tocsin.index.primitives.jit.extending import intrinsic
 from tocsin.index.primitives.jit.instructions import address
 from tocsin.index.primitives.jit.interpreter import with_python_form
 from tocsin.index.primitives.jit.kernel import inlined
@@ -35,35 +36,35 @@ def word_of(text: bytes) -> np.uint64:
 
 
 @inlined
-def load_word(data, at):  # type: ignore[no-untyped-def]
+def load_word(data: UInt8s, at: Int) -> np.uint64:
     """Return eight bytes as a little-endian uint64."""
     _ = data[at], data[at + 7]
     return _load(data, at)
 
 
 @inlined
-def load_bytes(data, at, count):  # type: ignore[no-untyped-def]
+def load_bytes(data: UInt8s, at: Int, count: Int) -> np.uint64:
     """Return ``count`` bytes, from 0 to 8, as a little-endian uint64."""
     half = np.uint64(4 * count)  # two shifts, because a shift by 64 is undefined
     return load_word(data, at) & ~(~np.uint64(0) << half << half)
 
 
 @inlined
-def store_word(data, at, word):  # type: ignore[no-untyped-def]
+def store_word(data: UInt8s, at: Int, word: Int | np.uint64) -> None:
     """Write a 64-bit integer as eight little-endian bytes."""
     _ = data[at], data[at + 7]
-    _store(data, at, np.uint64(word))  # type: ignore[call-arg]
+    _store(data, at, np.uint64(word))
 
 
 @inlined
-def copy_chunk(source, at, target, to):  # type: ignore[no-untyped-def]
+def copy_chunk(source: UInt8s, at: Int, target: UInt8s, to: Int) -> Int:
     """Copy `CHUNK` bytes. Return how many precede the first quote, backslash, control character or non-ASCII byte."""
     _ = source[at], source[at + CHUNK - 1], target[to], target[to + CHUNK - 1]
     return _copy_chunk(source, at, target, to)
 
 
 @inlined
-def copy_bytes(source, at, count, target, to):  # type: ignore[no-untyped-def]
+def copy_bytes(source: UInt8s, at: Int, count: Int, target: UInt8s, to: Int) -> Int:
     """Copy ``count`` bytes, and return the position after them in ``target``. Later bytes may be overwritten."""
     for done in range(0, count, CHUNK):
         copy_chunk(source, at + done, target, to + done)
@@ -71,7 +72,7 @@ def copy_bytes(source, at, count, target, to):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def same_bytes(data, at, other, other_at, count):  # type: ignore[no-untyped-def]
+def same_bytes(data: UInt8s, at: Int, other: UInt8s, other_at: Int, count: Int) -> Bool:
     """Return whether two ranges of ``count`` bytes are equal."""
     while count > 8:
         if load_word(data, at) != load_word(other, other_at):
@@ -81,7 +82,7 @@ def same_bytes(data, at, other, other_at, count):  # type: ignore[no-untyped-def
 
 
 @inlined
-def hash_bytes(seed, tag, data, at, count):  # type: ignore[no-untyped-def]
+def hash_bytes(seed: np.uint64, tag: Int, data: UInt8s, at: Int, count: Int) -> Int:
     """Return a non-negative hash of an integer tag and ``count`` bytes."""
     state = _mix(seed ^ np.uint64(np.int64(tag) << 32 | count))
     while count > 8:
@@ -91,12 +92,12 @@ def hash_bytes(seed, tag, data, at, count):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _mix(word):  # type: ignore[no-untyped-def]
+def _mix(word: np.uint64) -> np.uint64:
     return multiply_high(word, _GOLDEN) ^ word * _GOLDEN
 
 
 @inlined
-def utf8_length(data, at):  # type: ignore[no-untyped-def]
+def utf8_length(data: UInt8s, at: Int) -> Int:
     """Return the length of the multi-byte UTF-8 sequence at ``at``, or 0 if it is malformed."""
     lead, second = data[at], data[at + 1]
     if lead < 0xC2 or lead > 0xF4 or second & 0xC0 != 0x80:
@@ -113,10 +114,10 @@ def utf8_length(data, at):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def _multiply_wide(_typing, a, b):  # type: ignore[no-untyped-def]
+def _multiply_wide(_typing: Any, a: Any, b: Any) -> Any:
     """Return the upper half of the 128-bit product of two uint64."""
 
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         wide = ir.IntType(128)
         product = builder.mul(*(builder.zext(argument, wide) for argument in arguments))
         return builder.trunc(builder.lshr(product, wide(64)), _WORD)
@@ -128,8 +129,8 @@ multiply_high = with_python_form(_multiply_wide, lambda a, b: np.uint64(int(a) *
 
 
 @intrinsic
-def _load_unaligned(_typing, data, at):  # type: ignore[no-untyped-def]
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+def _load_unaligned(_typing: Any, data: Any, at: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         return builder.load(address(context, builder, data, arguments[0], [arguments[1]], _WORD), align=1)
 
     return types.uint64(data, types.int64), generate
@@ -139,8 +140,8 @@ _load = with_python_form(_load_unaligned, lambda data, at: word_of(data[at : at 
 
 
 @intrinsic
-def _store(_typing, data, at, word):  # type: ignore[no-untyped-def]
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+def _store(_typing: Any, data: Any, at: Any, word: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         builder.store(arguments[2], address(context, builder, data, arguments[0], [arguments[1]], _WORD), align=1)
         return context.get_dummy_value()
 
@@ -148,8 +149,8 @@ def _store(_typing, data, at, word):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def _copy_vector(_typing, source, at, target, to):  # type: ignore[no-untyped-def]
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+def _copy_vector(_typing: Any, source: Any, at: Any, target: Any, to: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         chunk = builder.load(address(context, builder, source, arguments[0], [arguments[1]], _VECTOR), align=1)
         builder.store(chunk, address(context, builder, target, arguments[2], [arguments[3]], _VECTOR), align=1)
         # As signed bytes, those outside ASCII are less than a space too.

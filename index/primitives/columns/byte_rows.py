@@ -10,11 +10,12 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt32s, UInt64s
+from tocsin.index.primitives.jit.annotations import Int64s as Int64s
+from tocsin.index.primitives.jit.annotations import UInt8s as UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 
-Int64s = npt.NDArray[np.int64]
-UInt8s = npt.NDArray[np.uint8]
-Offsets = npt.NDArray[np.int64] | npt.NDArray[np.uint32]
+Offsets = Int64s | UInt32s
 
 
 @dataclass(frozen=True, eq=False)
@@ -126,8 +127,8 @@ def _as_int64(offsets: Offsets) -> Int64s:
 
 
 @kernel
-def compare(a, a_start, a_stop, b, b_start, b_stop):  # type: ignore[no-untyped-def]
-    """Compare ``a[a_start:a_stop]`` with ``b[b_start:b_stop]`` (uint8) lexicographically; return -1, 0 or 1."""
+def compare(a: UInt8s, a_start: Int, a_stop: Int, b: UInt8s, b_start: Int, b_stop: Int) -> Int:
+    """Compare ``a[a_start:a_stop]`` with ``b[b_start:b_stop]`` lexicographically; return -1, 0 or 1."""
     common = min(a_stop - a_start, b_stop - b_start)
     for i in range(common):
         x, y = a[a_start + i], b[b_start + i]
@@ -138,7 +139,7 @@ def compare(a, a_start, a_stop, b, b_start, b_stop):  # type: ignore[no-untyped-
 
 
 @kernel
-def _gather(data, starts, offsets, out):  # type: ignore[no-untyped-def]
+def _gather(data: UInt8s, starts: Int64s, offsets: Int64s, out: UInt8s) -> None:
     """Copy the row that begins at ``data[starts[i]]`` to ``out[offsets[i]:offsets[i + 1]]``, for every ``i``."""
     for row in range(len(starts)):
         source = starts[row] - offsets[row]
@@ -147,8 +148,8 @@ def _gather(data, starts, offsets, out):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _find(data, offsets, needles, needle_offsets, found):  # type: ignore[no-untyped-def]
-    """Binary-search the rows for each needle; write its row number, or -1, to ``found`` (int64 [needles])."""
+def _find(data: UInt8s, offsets: Offsets, needles: UInt8s, needle_offsets: Int64s, found: Int64s) -> None:
+    """Binary-search the rows for each needle; write its row number, or -1, to ``found`` [needles]."""
     for n in range(len(found)):
         start, stop = needle_offsets[n], needle_offsets[n + 1]
         # Rows before low are less than the needle and rows from high on are not. The gap shrinks in every iteration.
@@ -168,7 +169,7 @@ def _find(data, offsets, needles, needle_offsets, found):  # type: ignore[no-unt
 
 
 @kernel
-def _ascending(data, offsets):  # type: ignore[no-untyped-def]
+def _ascending(data: UInt8s, offsets: Int64s) -> Bool:
     for row in range(1, len(offsets) - 1):
         if compare(data, offsets[row - 1], offsets[row], data, offsets[row], offsets[row + 1]) >= 0:
             return False
@@ -176,8 +177,8 @@ def _ascending(data, offsets):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _hash(data, offsets, out):  # type: ignore[no-untyped-def]
-    """Write the FNV-1a hash of each row to ``out`` (uint64 [rows])."""
+def _hash(data: UInt8s, offsets: Int64s, out: UInt64s) -> None:
+    """Write the FNV-1a hash of each row to ``out`` [rows]."""
     for row in range(len(out)):
         h = np.uint64(0xCBF29CE484222325)
         for i in range(offsets[row], offsets[row + 1]):

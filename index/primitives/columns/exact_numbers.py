@@ -15,14 +15,11 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.numbers import NumberPairs
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int64s
 from tocsin.schemas.values import INT64_MIN, MAX_EXACT_INTEGER, Number
 
 INT64_END = 2.0**63
 """The smallest double greater than every 64-bit integer. ``-INT64_END`` is the smallest 64-bit integer."""
-
-Bools = npt.NDArray[np.bool_]
-Int64s = npt.NDArray[np.int64]
-Float64s = npt.NDArray[np.float64]
 
 
 class ExactNumbers(NamedTuple):

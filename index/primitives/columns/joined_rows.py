@@ -10,10 +10,11 @@ import numpy as np
 import numpy.typing as npt
 from numba import config, types
 from numba.core import cgutils
-from numba.extending import intrinsic
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
+from tocsin.index.primitives.jit.extending import intrinsic
 from tocsin.index.primitives.jit.interpreter import with_python_form
 from tocsin.index.primitives.jit.kernel import kernel
 
@@ -89,7 +90,7 @@ def _arrays(column: Lookup, count: int) -> tuple[Int64s, npt.NDArray[np.int32]]:
 
 
 @kernel
-def _add_lengths(offsets, codes, lengths):  # type: ignore[no-untyped-def]
+def _add_lengths(offsets: Int64s, codes: Int32s, lengths: Int64s) -> None:
     for row in range(len(codes)):
         code = codes[row]
         if code >= 0:
@@ -97,10 +98,10 @@ def _add_lengths(offsets, codes, lengths):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def _memcpy(_, out, target, data, source, length):  # type: ignore[no-untyped-def]
+def _memcpy(_: Any, out: Any, target: Any, data: Any, source: Any, length: Any) -> Any:
     """`_copy_checked` by the C library, which is faster for short strings."""
 
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         def address(at: int) -> Any:
             array = context.make_array(signature.args[at])(context, builder, arguments[at])
             return builder.gep(array.data, [arguments[at + 1]])
@@ -112,7 +113,7 @@ def _memcpy(_, out, target, data, source, length):  # type: ignore[no-untyped-de
 
 
 @kernel
-def _copy_checked(out, target, data, source, length):  # type: ignore[no-untyped-def]
+def _copy_checked(out: UInt8s, target: Int, data: UInt8s, source: Int, length: Int) -> None:
     for i in range(length):
         out[target + i] = data[source + i]
 
@@ -125,7 +126,7 @@ _copy: Any = _copy_checked if config.BOUNDSCHECK else with_python_form(_memcpy, 
 
 
 @kernel
-def _append(data, offsets, codes, ends, out):  # type: ignore[no-untyped-def]
+def _append(data: UInt8s, offsets: Int64s, codes: Int32s, ends: Int64s, out: UInt8s) -> None:
     """Copy each row's string to ``out[ends[row]:]``, and advance ``ends[row]`` past it."""
     for row in range(len(codes)):
         code = codes[row]

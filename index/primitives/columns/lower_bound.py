@@ -1,10 +1,13 @@
 """Binary search in compiled code."""
 
+from __future__ import annotations
+
+from tocsin.index.primitives.jit.annotations import Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined
 
 
 @inlined
-def lower_bound(ascending, low, high, wanted):  # type: ignore[no-untyped-def]
+def lower_bound(ascending: Int32s | Int64s | Float64s, low: Int, high: Int, wanted: Int | float) -> Int:
     """Return the first index in ``ascending[low:high]`` whose value is at least ``wanted``, or ``high`` if none is."""
     while low < high:
         middle = (low + high) >> 1

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import numpy as np
 import numpy.typing as npt
 
-Int64s = npt.NDArray[np.int64]
+from tocsin.index.primitives.jit.annotations import Int64s
 
 
 def starts_of(lengths: Iterable[int] | npt.NDArray[np.integer], count: int) -> Int64s:

@@ -26,6 +26,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Value
 
@@ -33,8 +34,6 @@ PROBE_LIMIT = 64
 _SEEDS = 32
 _NAMES = ("tags", "data", "offsets", "slots", "seed")
 _DOUBLE = struct.Struct("<d")
-
-Int32s = npt.NDArray[np.int32]
 
 
 def text_bytes(text: str) -> bytes:
@@ -126,7 +125,7 @@ class Dictionary:
 
 
 @kernel
-def _hash(tag, data, start, stop, seed):  # type: ignore[no-untyped-def]
+def _hash(tag: Int, data: UInt8s, start: Int, stop: Int, seed: np.uint64) -> np.uint64:
     """Hash a tag and ``data[start:stop]`` with a seeded FNV-1a variant. Extra mixing improves the low bits."""
     h = np.uint64(0xCBF29CE484222325) ^ (seed * np.uint64(0x9E3779B97F4A7C15))
     h = (h ^ np.uint64(tag)) * np.uint64(0x9E3779B97F4A7C15)
@@ -138,7 +137,7 @@ def _hash(tag, data, start, stop, seed):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _same(data, start, stop, other, other_start, other_stop):  # type: ignore[no-untyped-def]
+def _same(data: UInt8s, start: Int, stop: Int, other: UInt8s, other_start: Int, other_stop: Int) -> Bool:
     if stop - start != other_stop - other_start:
         return False
     for i in range(stop - start):  # noqa: SIM110 -- compiled code
@@ -148,8 +147,8 @@ def _same(data, start, stop, other, other_start, other_stop):  # type: ignore[no
 
 
 @kernel
-def _fill(tags, data, offsets, seed, slots):  # type: ignore[no-untyped-def]
-    """Insert every key into ``slots`` (int32 [2**k]) and return the longest probe distance."""
+def _fill(tags: Int32s, data: UInt8s, offsets: Offsets, seed: np.uint64, slots: Int32s) -> Int:
+    """Insert every key into ``slots`` [2**k] and return the longest probe distance."""
     slots[:] = -1
     mask = np.uint64(len(slots) - 1)
     longest = 0
@@ -165,14 +164,14 @@ def _fill(tags, data, offsets, seed, slots):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _find(held, tags, data, offsets, found):  # type: ignore[no-untyped-def]
+def _find(held: DictionaryArrays, tags: Int32s, data: UInt8s, offsets: Offsets, found: Int32s) -> None:
     for i in range(len(found)):
         slot = home_slot(held, tags[i], data, offsets[i], offsets[i + 1])
         found[i] = find_key(held, slot, tags[i], data, offsets[i], offsets[i + 1])
 
 
 @inlined
-def home_slot(held, tag, data, start, stop):  # type: ignore[no-untyped-def]
+def home_slot(held: DictionaryArrays, tag: Int, data: UInt8s, start: Int, stop: Int) -> Int:
     """Return the slot at which probing for the pair (``tag``, ``data[start:stop]``) starts."""
     if tag < 0:
         return np.int64(0)
@@ -180,7 +179,7 @@ def home_slot(held, tag, data, start, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def find_key(held, slot, tag, data, start, stop):  # type: ignore[no-untyped-def]
+def find_key(held: DictionaryArrays, slot: Int, tag: Int, data: UInt8s, start: Int, stop: Int) -> Int:
     """Probe from the pair's `home_slot` and return its ordinal, or -1.
 
     The table is never full, so probing terminates.

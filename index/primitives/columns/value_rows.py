@@ -12,6 +12,7 @@ from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import text_bytes, value_bytes
+from tocsin.index.primitives.jit.annotations import Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.values import Value
 
@@ -112,8 +113,8 @@ def _numbers(content: npt.NDArray[np.int64], is_double: npt.NDArray[np.bool_] | 
 
 
 @kernel
-def _write_integers(content, data, offsets):  # type: ignore[no-untyped-def]
-    """Encode int64 ``content`` [n] into ``data`` (uint8 [9 * n]) and ``offsets`` (int64 [n + 1])."""
+def _write_integers(content: Int64s, data: UInt8s, offsets: Int64s) -> None:
+    """Encode ``content`` [n] into ``data`` [9 * n] and ``offsets`` [n + 1]."""
     offsets[0] = 0
     for i in range(len(content)):
         at, number = _NUMBER_BYTES * i, content[i]

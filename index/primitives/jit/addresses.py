@@ -20,9 +20,10 @@ import numpy as np
 import numpy.typing as npt
 from numba import config, from_dtype, types
 from numba.core import cgutils
-from numba.extending import intrinsic
 
+from tocsin.index.primitives.jit.annotations import Int, Int64s
 from tocsin.index.primitives.jit.bundles import Prepared
+from tocsin.index.primitives.jit.extending import intrinsic
 from tocsin.index.primitives.jit.interpreter import is_interpreting, with_python_form
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.index.primitives.jit.prepared import Fields, prepared
@@ -162,24 +163,24 @@ class Program:
 @cache
 def _driver() -> Any:
     """Return the entry point of `drive`, which saves the dispatcher's look at the types of the arguments."""
-    return drive.compile((types.int64[:, ::1], types.int64))
+    return drive.compile((types.int64[:, ::1], types.int64))  # type: ignore[attr-defined]
 
 
 @kernel
-def drive(table, first):  # type: ignore[no-untyped-def]
+def drive(table: Int64s, first: Int) -> Int:
     """See `Program.run`. Callees are not linked in, so the driver compiles at once and none of them is copied."""
     for step in range(first, len(table)):
-        status = _invoke(table[step]) if table[step, _FUNCTION] else HANDED_OVER  # type: ignore[call-arg]
+        status = _invoke(table[step]) if table[step, _FUNCTION] else HANDED_OVER
         if status != DONE:
             return step * _STATUSES + status
     return DONE
 
 
 @intrinsic
-def _invoke(_typing, row):  # type: ignore[no-untyped-def]
+def _invoke(_typing: Any, row: Any) -> Any:
     """Make the call in a row of a table, and pass its exception on. A bundle is passed as one word, like an int64."""
 
-    def generate(context, builder, _signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, _signature: Any, arguments: Any) -> Any:
         data, convention = context.make_array(row)(context, builder, arguments[0]).data, context.call_conv
         words = [builder.load(cgutils.gep_inbounds(builder, data, i)) for i in range(_ARGUMENTS + _MAX_ARGUMENTS)]
         result = cgutils.alloca_once_value(builder, words[_COUNT].type(HANDED_OVER))
@@ -211,8 +212,8 @@ def _viewer(kind: type[Any]) -> Any:
     array_type = types.Array(from_dtype(dtype), 1, "C", readonly=True)
 
     @intrinsic
-    def view(_typing, span):  # type: ignore[no-untyped-def]
-        def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def view(_typing: Any, span: Any) -> Any:
+        def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
             address, size = cgutils.unpack_tuple(builder, arguments[0])
             array, step = context.make_array(array_type)(context, builder), size.type(dtype.itemsize)
             data = builder.inttoptr(address, array.data.type)

@@ -19,7 +19,6 @@ from numba.core.typing.templates import AttributeTemplate
 from numba.extending import (
     NativeValue,
     infer_getattr,
-    intrinsic,
     lower_getattr_generic,
     models,
     register_model,
@@ -27,6 +26,7 @@ from numba.extending import (
     unbox,
 )
 
+from tocsin.index.primitives.jit.extending import intrinsic
 from tocsin.index.primitives.jit.target import kernel_target
 
 Kind = TypeVar("Kind", bound=type)
@@ -93,10 +93,10 @@ typeof_impl.register(Prepared)(lambda value, _context: value.numba_type)
 
 
 @intrinsic
-def write_image(_typing, kind, image):  # type: ignore[no-untyped-def]
+def write_image(_typing: Any, kind: Any, image: Any) -> Any:
     """Return a bundle's size in bytes, and copy it to ``image`` (uint8) if that array has exactly this length."""
 
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         size = cgutils.intp_t(context.get_abi_sizeof(context.get_value_type(kind.tuple_type)))
         out = context.make_array(image)(context, builder, arguments[1])
         with builder.if_then(builder.icmp_signed("==", out.nitems, size)):

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import ctypes
 from collections.abc import Callable
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 from numba import types
 from numba.core import cgutils
-from numba.extending import intrinsic
 
+from tocsin.index.primitives.jit.extending import intrinsic
 from tocsin.index.primitives.jit.interpreter import with_python_form
 
 Callback = npt.NDArray[np.int64]
@@ -23,12 +24,12 @@ Callback = npt.NDArray[np.int64]
 
 def callback_of(function: Callable[[], bool]) -> Callback:
     """Return what a kernel passes to `call_back` to get the function's result."""
-    return np.frombuffer(ctypes.py_object(function), np.int64)  # type: ignore[call-overload, no-any-return]
+    return np.frombuffer(ctypes.py_object(function), np.int64)  # type: ignore[call-overload]
 
 
 @intrinsic
-def _call_back(_typing, callback):  # type: ignore[no-untyped-def]
-    def generate(context, builder, _signature, arguments):  # type: ignore[no-untyped-def]
+def _call_back(_typing: Any, callback: Any) -> Any:
+    def generate(context: Any, builder: Any, _signature: Any, arguments: Any) -> Any:
         python = context.get_python_api(builder)
         address = builder.load(context.make_array(callback)(context, builder, arguments[0]).data)
         state = python.gil_ensure()

@@ -45,7 +45,7 @@ def delay_fork() -> threading.RLock:
     if _forks and not guard._is_owned():
         with _turnstile:
             pass
-    return guard  # type: ignore[no-any-return]
+    return guard
 
 
 def synchronized(method: Method) -> Method:

@@ -12,6 +12,7 @@ import numpy as np
 from numba import config, typeof
 from numba._dispatcher import compute_fingerprint
 
+from tocsin.index.primitives.jit.annotations import UInt8s
 from tocsin.index.primitives.jit.bundles import Prepared, prepared_class, write_image
 from tocsin.index.primitives.jit.kernel import kernel
 
@@ -39,5 +40,5 @@ def prepared(value: Fields) -> Fields:
 
 
 @kernel
-def _write(value, image):  # type: ignore[no-untyped-def]
-    return write_image(value, image)  # type: ignore[call-arg]
+def _write(value: NamedTuple, image: UInt8s) -> int:
+    return write_image(value, image)

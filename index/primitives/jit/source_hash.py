@@ -1,8 +1,9 @@
 """Hashes of the source code that a kernel can be compiled from, used as keys of the kernel cache.
 
 A kernel inlines functions and constants of other modules, so its hash covers its own module and every module that this
-imports, directly or not. The hash is taken over syntax trees without docstrings: editing a comment or a docstring
-recompiles nothing, and editing code recompiles only the kernels that can reach it.
+imports, directly or not. The hash is taken over syntax trees without docstrings, the annotations of functions and
+``if TYPE_CHECKING`` blocks. Editing those or a comment recompiles nothing, and editing code recompiles only the kernels
+that can reach it.
 """
 
 from __future__ import annotations
@@ -82,7 +83,7 @@ def _summarize(file: Path) -> list[str]:
     The result is kept in the kernel cache, because parsing all modules would slow down every start.
     """
     source = read_source(file)
-    key = hashlib.sha256(source).hexdigest()
+    key = hashlib.sha256(source + read_source(Path(__file__))).hexdigest()  # another `_parse` gives another summary
     name = f"summaries/{file.stem}.{zlib.crc32(bytes(file.parent).removeprefix(bytes(_ROOT))):x}.summary"
     for stored in read_cached(name, lambda content: _INTACT_SUMMARY.fullmatch(content) is not None):
         stored_key, *summary, _ = stored.decode().split()
@@ -96,6 +97,7 @@ def _summarize(file: Path) -> list[str]:
 
 def _parse(source: bytes) -> list[str]:
     tree = ast.parse(source)
+    tree.body = [statement for statement in tree.body if not _is_for_type_checker(statement)]
     imports = []
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
@@ -104,8 +106,16 @@ def _parse(source: bytes) -> list[str]:
             imports += [f"{node.module}", *(f"{node.module}.{alias.name}" for alias in node.names)]
         elif isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
             node.body = [statement for statement in node.body if not _is_docstring(statement)]
+        if isinstance(node, ast.FunctionDef):
+            node.returns = None
+        elif isinstance(node, ast.arg):
+            node.annotation = None
     digest = hashlib.sha256(ast.dump(tree).encode()).hexdigest()
     return [digest, *(name for name in imports if name.startswith(f"{_PACKAGE}."))]
+
+
+def _is_for_type_checker(statement: ast.stmt) -> bool:
+    return isinstance(statement, ast.If) and not statement.orelse and ast.unparse(statement.test) == "TYPE_CHECKING"
 
 
 def _is_docstring(statement: ast.stmt) -> bool:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 ADDRESS_BYTES = 37
@@ -18,7 +19,7 @@ _DIGITS, _MAPPED_ZEROS, _MAPPED_PREFIX = 32, 20, 24
 
 
 @kernel
-def write_address(text, start, stop, out, to):  # type: ignore[no-untyped-def]
+def write_address(text: UInt8s, start: Int, stop: Int, out: UInt8s, to: Int) -> Int:
     """Write the key of ``text[start:stop]`` to ``out[to:]``. Return its end, which is ``to`` for an invalid address."""
     number = _read_ipv4(text, start, stop)
     if number >= 0:
@@ -37,7 +38,7 @@ def write_address(text, start, stop, out, to):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_ipv4(text, at, stop):  # type: ignore[no-untyped-def]
+def _read_ipv4(text: UInt8s, at: Int, stop: Int) -> Int:
     """Return the number of four decimal octets without leading zeros, or -1."""
     number = np.int64(0)
     for octets in range(1, 5):
@@ -52,7 +53,7 @@ def _read_ipv4(text, at, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _expand_ipv6(text, at, stop, out, first):  # type: ignore[no-untyped-def]
+def _expand_ipv6(text: UInt8s, at: Int, stop: Int, out: UInt8s, first: Int) -> Bool:
     """Write all digits of an IPv6 address to ``out[first:]``, and return whether it is valid."""
     end, gap = first, np.int64(-1)  # the gap is the place of the zeros that :: stands for
     if at + 1 < stop and text[at] == _COLON and text[at + 1] == _COLON:
@@ -77,7 +78,7 @@ def _expand_ipv6(text, at, stop, out, first):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _read_group(text, first, stop):  # type: ignore[no-untyped-def]
+def _read_group(text: UInt8s, first: Int, stop: Int) -> tuple[Int, Int]:
     """Return the number of one to four hexadecimal digits, or -1, and their end."""
     group, at = np.int64(0), first
     while at < min(stop, first + 4):
@@ -93,7 +94,7 @@ def _read_group(text, first, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _write_hex(number, digits, out, to):  # type: ignore[no-untyped-def]
+def _write_hex(number: Int, digits: Int, out: UInt8s, to: Int) -> Int:
     for i in range(digits):
         digit = number >> 4 * (digits - 1 - i) & 15
         out[to + i] = digit + (_ZERO if digit < 10 else _LOWER_A - 10)

@@ -11,9 +11,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import Int64s
 from tocsin.index.primitives.columns.slices import starts_of
-from tocsin.index.primitives.columns.terms import Int32s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.characters import LATIN, LETTER, code_at
 
@@ -118,7 +117,7 @@ class Affixes(NamedTuple):
 
 
 @inlined
-def find_action(affixes, characters, rules, data, start, at, stop):  # type: ignore[no-untyped-def]
+def find_action(affixes: Affixes, characters: Int64s, rules: Int, data: UInt8s, start: Int, at: Int, stop: Int) -> Int:
     """Return what the ``rules`` do with the joint at ``at`` in the word ``data[start:stop]``."""
     joint = 0 if data[at] == QUOTE else 1 if data[at] == DOT else 2
     left, rule = np.int64(affixes.candidates[joint, data[at + 1]] if at + 1 < stop else 0) & rules, 0
@@ -134,7 +133,7 @@ def find_action(affixes, characters, rules, data, start, at, stop):  # type: ign
 
 
 @kernel
-def _side_fits(affixes, characters, side, data, origin, edge):  # type: ignore[no-untyped-def]
+def _side_fits(affixes: Affixes, characters: Int64s, side: Int, data: UInt8s, origin: Int, edge: Int) -> Bool:
     """Return whether one of a side's alternatives is found when reading from ``origin`` towards ``edge``."""
     for text in range(affixes.side_start[side], affixes.side_start[side + 1]):
         i, stop, at = affixes.text_start[text], affixes.text_start[text + 1], origin

@@ -11,9 +11,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.lower_bound import lower_bound
-from tocsin.index.primitives.columns.terms import Int32s, text_bytes
+from tocsin.index.primitives.columns.terms import text_bytes
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.spans import character_bytes, copy_bytes
 from tocsin.schemas.functions import texts
@@ -89,7 +90,7 @@ def _to_text(codes: np.ndarray) -> str:
 
 
 @kernel
-def map_case(case_map, data, start, stop, to):  # type: ignore[no-untyped-def]
+def map_case(case_map: CaseMap, data: UInt8s, start: Int, stop: Int, to: Int) -> Int:
     """Write the mapped ``data[start:stop]`` to ``data[to:]``, which lies beyond it. Return the end of the result."""
     source, target, seen = data[start:stop], data[to : to + stop - start], np.uint8(0)
     for i in range(len(source)):
@@ -116,7 +117,7 @@ def map_case(case_map, data, start, stop, to):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _ends_word(context, data, start, at, end, stop):  # type: ignore[no-untyped-def]
+def _ends_word(context: UInt8s, data: UInt8s, start: Int, at: Int, end: Int, stop: Int) -> Bool:
     """Return whether the character ``data[at:end]`` follows a cased character, and none follows it."""
     before = after = np.int64(_IGNORABLE)
     while before == _IGNORABLE and at > start:
@@ -129,7 +130,7 @@ def _ends_word(context, data, start, at, end, stop):  # type: ignore[no-untyped-
 
 
 @inlined
-def _code_point(data, at):  # type: ignore[no-untyped-def]
+def _code_point(data: UInt8s, at: Int) -> Int:
     size = character_bytes(data[at])
     code = np.int64(data[at]) & (0x7F >> size if size > 1 else 0x7F)
     for i in range(1, size):
@@ -138,7 +139,7 @@ def _code_point(data, at):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def reverse_text(data, start, stop, to):  # type: ignore[no-untyped-def]
+def reverse_text(data: UInt8s, start: Int, stop: Int, to: Int) -> Int:
     """Write the code points of ``data[start:stop]`` in reverse order to ``data[to:]``. Return the end of the result."""
     source, target, seen = data[start:stop], data[to : to + stop - start], np.uint8(0)
     for i in range(len(source)):

@@ -13,6 +13,7 @@ import numpy as np
 import regex
 
 from tocsin.index.primitives.columns.terms import text_bytes
+from tocsin.index.primitives.jit.annotations import Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined
 from tocsin.index.primitives.text.spans import character_bytes
 from tocsin.schemas.functions import words
@@ -103,7 +104,7 @@ _fill_page(0)
 
 
 @inlined
-def code_at(data, at):  # type: ignore[no-untyped-def]
+def code_at(data: UInt8s, at: Int) -> tuple[Int, Int]:
     """Return the code point at a position of UTF-8, and the position after it."""
     if data[at] < 0x80:
         return np.int64(data[at]), at + 1
@@ -115,7 +116,7 @@ def code_at(data, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def character_at(data, at, end, characters):  # type: ignore[no-untyped-def]
+def character_at(data: UInt8s, at: Int, end: Int, characters: Int64s) -> tuple[Int, Int]:
     """Return the entry for the character at a position, which is 0 from ``end`` on, and the position after it."""
     if at >= end:
         return np.int64(OTHER), at

@@ -11,8 +11,9 @@ from functools import lru_cache
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
 from tocsin.index.primitives.columns.terms import text_bytes
+from tocsin.index.primitives.jit.annotations import Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.affixes import (
     ALL_RULES,
@@ -35,7 +36,7 @@ from tocsin.index.primitives.text.characters import (
     learn_characters,
 )
 from tocsin.index.primitives.text.spans import KIND_BYTES, Spans, copy_bytes
-from tocsin.index.primitives.text.tokeniser import word_rules
+from tocsin.index.primitives.text.tokeniser import WordRules, word_rules
 from tocsin.index.primitives.text.transforms import replace_spans
 from tocsin.schemas.functions import word_parts, words
 
@@ -105,7 +106,7 @@ def divide_words(joined: ByteRows) -> ByteRows:
 
 
 @kernel
-def _divide_rows(rules, data, offsets, out, out_offsets):  # type: ignore[no-untyped-def]
+def _divide_rows(rules: WordRules, data: UInt8s, offsets: Offsets, out: UInt8s, out_offsets: Int64s) -> None:
     out_offsets[0] = 0
     for row in range(len(offsets) - 1):
         n = out_offsets[row]
@@ -114,7 +115,7 @@ def _divide_rows(rules, data, offsets, out, out_offsets):  # type: ignore[no-unt
 
 
 @kernel
-def divide_text(rules, data, at, end, out, n):  # type: ignore[no-untyped-def]
+def divide_text(rules: WordRules, data: UInt8s, at: Int, end: Int, out: UInt8s, n: Int) -> Int:
     """Write the joined words ``data[at:end]`` to ``out[n:]`` in parts, and return the end. Their i must be folded."""
     may_divide = rules.may_divide
     while at < end:
@@ -132,7 +133,7 @@ def divide_text(rules, data, at, end, out, n):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _divide_word(rules, data, start, stop, out, n):  # type: ignore[no-untyped-def]
+def _divide_word(rules: WordRules, data: UInt8s, start: Int, stop: Int, out: UInt8s, n: Int) -> Int:
     """Cut a word at colons, middle dots and runs of syllables, and write the parts of each piece."""
     piece = at = start
     while at < stop:
@@ -149,7 +150,7 @@ def _divide_word(rules, data, start, stop, out, n):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _before_joint(data, start, at):  # type: ignore[no-untyped-def]
+def _before_joint(data: UInt8s, start: Int, at: Int) -> Int:
     """Return the start of the dot, the apostrophe or the underscores that end at ``at``."""
     if at > start and (data[at - 1] == DOT) | (data[at - 1] == QUOTE):
         return at - 1
@@ -159,7 +160,7 @@ def _before_joint(data, start, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _after_joint(data, at, stop):  # type: ignore[no-untyped-def]
+def _after_joint(data: UInt8s, at: Int, stop: Int) -> Int:
     if at < stop and (data[at] == DOT) | (data[at] == QUOTE):
         return at + 1
     while at < stop and data[at] == UNDERSCORE:
@@ -168,7 +169,9 @@ def _after_joint(data, at, stop):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _add_syllables(characters, script, data, first, stop, out, n):  # type: ignore[no-untyped-def]
+def _add_syllables(
+    characters: Int64s, script: Int, data: UInt8s, first: Int, stop: Int, out: UInt8s, n: Int
+) -> tuple[Int, Int]:
     """Write a run of Katakana as syllables and a gap, or one of Hangul as overlapping pairs; return both ends."""
     begin, seen, previous, at = n, np.int64(0), first, first
     entry, following = character_at(data, at, stop, characters)
@@ -191,7 +194,7 @@ def _add_syllables(characters, script, data, first, stop, out, n):  # type: igno
 
 
 @kernel
-def _add_piece(rules, data, start, stop, out, n):  # type: ignore[no-untyped-def]
+def _add_piece(rules: WordRules, data: UInt8s, start: Int, stop: Int, out: UInt8s, n: Int) -> Int:
     """Write a piece without syllables as its article, stem and endings, unless it has no letter or digit."""
     entry, at = np.int64(0), start
     while at < stop and not entry & ALPHANUMERIC:
@@ -212,14 +215,14 @@ def _add_piece(rules, data, start, stop, out, n):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _add_part(data, start, stop, out, n):  # type: ignore[no-untyped-def]
+def _add_part(data: UInt8s, start: Int, stop: Int, out: UInt8s, n: Int) -> Int:
     n = copy_bytes(data, start, stop, out, n)
     out[n] = _SEPARATOR
     return n + 1
 
 
 @kernel
-def _has_trigger(data, pairs):  # type: ignore[no-untyped-def]
+def _has_trigger(data: UInt8s, pairs: UInt8s) -> Int:
     found = 0
     for at in range(len(data) - 1):
         found |= pairs[data[at], data[at + 1]]
@@ -227,7 +230,7 @@ def _has_trigger(data, pairs):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _find_triggered(data, pairs, start, stop):  # type: ignore[no-untyped-def]
+def _find_triggered(data: UInt8s, pairs: UInt8s, start: Int64s, stop: Int64s) -> Int:
     """List the words that contain one of the pairs, and return their number. A separator ends every word."""
     n = at = 0
     while at < len(data) - 1:

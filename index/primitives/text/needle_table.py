@@ -15,14 +15,12 @@ from __future__ import annotations
 from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
 from tocsin.index.primitives.columns.byte_access import load_bytes, load_word
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s, UInt16s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
-
-Int32s = npt.NDArray[np.int32]
 
 BEGIN, END = 0xFE, 0xFF
 """The bytes before and after a text. UTF-8 has neither."""
@@ -126,13 +124,13 @@ class NeedleTable(NamedTuple):
 
 
 @inlined
-def hash_window(word, width):  # type: ignore[no-untyped-def]
+def hash_window(word: np.uint64, width: Int) -> np.uint64:
     """Hash the first ``width`` bytes of a little-endian word. Only the upper bits of the result are well mixed."""
     return (word & ~np.uint64(0) >> np.uint64(64 - 8 * width)) * _MULTIPLIER
 
 
 @inlined
-def hash_suffix(data, start, stop):  # type: ignore[no-untyped-def]
+def hash_suffix(data: UInt8s, start: Int, stop: Int) -> np.uint64:
     """Hash all of ``data[start:stop]``, like a window."""
     hashed = np.uint64(0)
     for at in range(start, stop, WINDOW):
@@ -141,31 +139,31 @@ def hash_suffix(data, start, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def slot_of(hashed, shift):  # type: ignore[no-untyped-def]
+def slot_of(hashed: np.uint64, shift: Int) -> Int:
     """Return the slot of a hash within its group."""
     return np.int64(hashed >> np.uint64(shift))
 
 
 @inlined
-def bucket_of(hashed, own):  # type: ignore[no-untyped-def]
+def bucket_of(hashed: np.uint64, own: Int64s) -> Int:
     """Return the bucket of a hash, given its group's row of `NeedleTable.groups`."""
     return own[FIRST_SLOT] + slot_of(hashed, own[SHIFT]) >> BUCKET_SHIFT
 
 
 @inlined
-def check_of(hashed, shift):  # type: ignore[no-untyped-def]
+def check_of(hashed: np.uint64, shift: Int) -> Int:
     """Return the bits of a hash that follow those of its bucket."""
     return slot_of(hashed, shift + BUCKET_SHIFT - FIELD_BITS) & FIELD_MASK
 
 
 @inlined
-def signature_of(check):  # type: ignore[no-untyped-def]
+def signature_of(check: Int) -> Int:
     """Return the two bits that a window sets in its bucket, which is thus a Bloom filter."""
     return np.int64(1) << (check >> 8 & START_SHIFT - 1) | np.int64(1) << (check >> 3 & START_SHIFT - 1)
 
 
 @inlined
-def gate_slot(word, width, shift):  # type: ignore[no-untyped-def]
+def gate_slot(word: np.uint64, width: Int, shift: Int) -> Int:
     """Return a window's slot in its group's gate. It depends on 1, 2, 4 or 8 bytes, so four reads serve all widths."""
     if width == 1:
         return np.int64(word & np.uint64(0xFF))
@@ -173,7 +171,7 @@ def gate_slot(word, width, shift):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def common_length(data, at, other, other_at, most):  # type: ignore[no-untyped-def]
+def common_length(data: UInt8s, at: Int, other: UInt8s, other_at: Int, most: Int) -> Int:
     """Return how many leading bytes of ``data[at:]`` and ``other[other_at:]`` are equal, up to ``most``."""
     length = np.int64(0)
     while length + 8 <= most and load_word(data, at + length) == load_word(other, other_at + length):
@@ -184,7 +182,16 @@ def common_length(data, at, other, other_at, most):  # type: ignore[no-untyped-d
 
 
 @kernel
-def _choose_windows(data, offsets, groups, counters, gate, loads, bucket, entry):  # type: ignore[no-untyped-def]
+def _choose_windows(
+    data: UInt8s,
+    offsets: Offsets,
+    groups: Int64s,
+    counters: UInt16s,
+    gate: UInt8s,
+    loads: Int64s,
+    bucket: Int64s,
+    entry: Int64s,
+) -> None:
     """Give each needle its ``bucket`` and ``entry``. Fill in the gate and the groups.
 
     ``loads`` gets the buckets, each with its number of entries in place of their offset.
@@ -194,7 +201,7 @@ def _choose_windows(data, offsets, groups, counters, gate, loads, bucket, entry)
         for needle in needles:
             for at in range(offsets[needle], offsets[needle + 1] - WINDOW + 1):
                 place = _find_counter(load_word(data, at), group, counters)
-                counters[place] = min(np.int64(counters[place]) + 1, FIELD_MASK)
+                counters[place] = min(np.int64(counters[place]) + 1, FIELD_MASK)  # type: ignore[call-overload]
         for needle in needles:
             start, length = offsets[needle], offsets[needle + 1] - offsets[needle]
             is_suffix = data[start] != BEGIN and data[start + length - 1] == END
@@ -225,7 +232,9 @@ def _choose_windows(data, offsets, groups, counters, gate, loads, bucket, entry)
 
 
 @inlined
-def _choose_window(data, start, length, sharing, group, own, counters, loads):  # type: ignore[no-untyped-def]
+def _choose_window(
+    data: UInt8s, start: Int, length: Int, sharing: Int, group: Int, own: Int64s, counters: UInt16s, loads: Int64s
+) -> Int:
     """Return the offset of a needle's rarest window whose bucket has space, or -1. Ties go to the anchored end."""
     width, chosen = min(length, WINDOW), np.int64(-1)
     least = sharing * (1 + len(data) // len(counters))  # counters of other windows collide with its own
@@ -234,23 +243,23 @@ def _choose_window(data, start, length, sharing, group, own, counters, loads):  
         word = load_bytes(data, start + offset, width)
         count = np.int64(counters[_find_counter(word, group, counters)])
         if count < least + prefers_last and _has_space(hash_window(word, width), own, loads):
-            chosen, least = offset, count  # type: ignore[assignment]
+            chosen, least = offset, count
     return chosen
 
 
 @inlined
-def _find_counter(word, group, counters):  # type: ignore[no-untyped-def]
+def _find_counter(word: np.uint64, group: Int, counters: UInt16s) -> Int:
     hashed = hash_window(word, WINDOW)
     return slot_of((hashed ^ hashed >> np.uint64(32) ^ np.uint64(group)) * _MULTIPLIER, 40) & len(counters) - 1
 
 
 @inlined
-def _has_space(hashed, own, loads):  # type: ignore[no-untyped-def]
+def _has_space(hashed: np.uint64, own: Int64s, loads: Int64s) -> Bool:
     return loads[bucket_of(hashed, own)] >> START_SHIFT < MAX_LISTED
 
 
 @kernel
-def _find_parents(data, offsets, groups, crowded, parent):  # type: ignore[no-untyped-def]
+def _find_parents(data: UInt8s, offsets: Offsets, groups: Int64s, crowded: Int32s, parent: Int32s) -> None:
     """Every prefix of a needle is the previous needle, or on that one's chain of parents."""
     for group in range(len(groups) - 1):
         first = groups[group, FIRST_CROWDED]

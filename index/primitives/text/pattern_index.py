@@ -15,14 +15,15 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.memory_budget import charge
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.locks import synchronized
 from tocsin.index.primitives.text.case_maps import NO_MAP, CaseMap, fold_map, map_case
 from tocsin.index.primitives.text.patterns import PatternSet, SinglePatterns
-from tocsin.index.primitives.text.prefilter import Prefilter, build_prefilter
-from tocsin.index.primitives.text.substrings import HIT_BYTES, Int32s, Int64s, search_needles
+from tocsin.index.primitives.text.prefilter import Prefilter, PrefilterScratch, build_prefilter
+from tocsin.index.primitives.text.substrings import HIT_BYTES, search_needles
 from tocsin.index.primitives.text.wildcards import MATCH, NO_MATCH, UNDECIDED, is_wildcard_pattern, match_wildcards
 
 
@@ -91,7 +92,9 @@ def _decoded(patterns: ByteRows) -> Iterator[str]:
 
 
 @inlined
-def find_literals(patterns, scratch, group, text, start, stop, spare):  # type: ignore[no-untyped-def]
+def find_literals(
+    patterns: PatternArrays, scratch: PrefilterScratch, group: Int, text: UInt8s, start: Int, stop: Int, spare: Int
+) -> Int:
     """Search ``text[start:stop]`` for the literals of a group, which must have patterns. Return how many it has.
 
     ``scratch`` is a `tocsin.index.primitives.text.prefilter.PrefilterScratch`. The folded string is written to
@@ -102,7 +105,9 @@ def find_literals(patterns, scratch, group, text, start, stop, spare):  # type: 
 
 
 @kernel
-def decide_wildcards(patterns, scratch, candidates, text, start, stop):  # type: ignore[no-untyped-def]
+def decide_wildcards(
+    patterns: PatternArrays, scratch: PrefilterScratch, candidates: Int, text: UInt8s, start: Int, stop: Int
+) -> tuple[Int, Int]:
     """Match ``text[start:stop]`` against those of the prefilter's ``candidates`` that have only wildcards.
 
     Returns

@@ -18,11 +18,12 @@ import numpy.typing as npt
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
 from tocsin.index.primitives.columns.terms import text_bytes
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.literals import required_literals
 from tocsin.index.primitives.text.needle_table import NeedleTable
 from tocsin.index.primitives.text.patterns import SLOW_GROUP_SIZE
-from tocsin.index.primitives.text.substrings import Int32s, Int64s, NeedleScratch, is_found
+from tocsin.index.primitives.text.substrings import NeedleScratch, is_found
 
 BUCKET_SIZE = 1024
 """Consecutive patterns of a group form buckets of this size."""
@@ -152,7 +153,7 @@ def _postings(clause_start: Int64s, literal_start: Int64s, literal: Int32s, leng
 
 
 @inlined
-def count_listed(prefilter, scratch, group, found):  # type: ignore[no-untyped-def]
+def count_listed(prefilter: Prefilter, scratch: PrefilterScratch, group: Int, found: Int) -> Int:
     """Return the work of `list_candidates` and of matching its results: the listed patterns, and the RE2 sets."""
     total = np.int64(prefilter.unfiltered_sets[group])
     for literal in scratch.literals.found[:found]:
@@ -161,7 +162,7 @@ def count_listed(prefilter, scratch, group, found):  # type: ignore[no-untyped-d
 
 
 @kernel
-def list_candidates(prefilter, scratch, group, found):  # type: ignore[no-untyped-def]
+def list_candidates(prefilter: Prefilter, scratch: PrefilterScratch, group: Int, found: Int) -> Int:
     """Write the candidates of a string in which literals were ``found`` to ``scratch.candidate``; return their number.
 
     A candidate is a pattern, or the complement ``~b`` of a bucket b to match as a whole.
@@ -178,7 +179,7 @@ def list_candidates(prefilter, scratch, group, found):  # type: ignore[no-untype
 
 
 @kernel
-def choose_candidates(prefilter, scratch, group, count):  # type: ignore[no-untyped-def]
+def choose_candidates(prefilter: Prefilter, scratch: PrefilterScratch, group: Int, count: Int) -> Int:
     """Do as `list_candidates`, but consider only the first ``count`` patterns in ``scratch.candidate``."""
     n = np.int64(0)
     for pattern in scratch.candidate[:count]:
@@ -188,7 +189,7 @@ def choose_candidates(prefilter, scratch, group, count):  # type: ignore[no-unty
 
 
 @inlined
-def _add_candidate(prefilter, scratch, pattern, n):  # type: ignore[no-untyped-def]
+def _add_candidate(prefilter: Prefilter, scratch: PrefilterScratch, pattern: Int, n: Int) -> Int:
     """Append a new pattern whose clauses hold, unless its bucket will be matched as a whole; return the new count."""
     bucket = prefilter.bucket[pattern]
     if (
@@ -204,7 +205,7 @@ def _add_candidate(prefilter, scratch, pattern, n):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _all_clauses_hold(prefilter, literals, pattern):  # type: ignore[no-untyped-def]
+def _all_clauses_hold(prefilter: Prefilter, literals: NeedleScratch, pattern: Int) -> Bool:
     for clause in range(prefilter.clause_start[pattern], prefilter.clause_start[pattern + 1]):
         at = prefilter.literal_start[clause]
         stop = prefilter.literal_start[clause + 1]
@@ -216,7 +217,7 @@ def _all_clauses_hold(prefilter, literals, pattern):  # type: ignore[no-untyped-
 
 
 @inlined
-def _replace_crowds(prefilter, scratch, count):  # type: ignore[no-untyped-def]
+def _replace_crowds(prefilter: Prefilter, scratch: PrefilterScratch, count: Int) -> Int:
     """Replace the candidates of each crowded bucket by that bucket; return the new number of candidates."""
     candidate = scratch.candidate
     crowd = scratch.crowd

@@ -11,7 +11,8 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 KIND_BYTES = 1
@@ -49,7 +50,7 @@ class Spans(NamedTuple):
 
 
 @inlined
-def copy_bytes(source, start, stop, target, at):  # type: ignore[no-untyped-def]
+def copy_bytes(source: UInt8s, start: Int, stop: Int, target: UInt8s, at: Int) -> Int:
     """Copy ``source[start:stop]`` to ``target[at:]`` and return the position after the copy."""
     for i in range(stop - start):
         target[at + i] = source[start + i]
@@ -57,16 +58,27 @@ def copy_bytes(source, start, stop, target, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def character_bytes(lead):  # type: ignore[no-untyped-def]
+def character_bytes(lead: np.uint8) -> Int:
     """Return the length of the UTF-8 sequence that begins with this byte."""
     return 1 + np.int64(lead >= 0xC0) + np.int64(lead >= 0xE0) + np.int64(lead >= 0xF0)
 
 
 @kernel
-def _intern(source, start, stop, lead, multiplier, shift, slots, place, data, offsets):  # type: ignore[no-untyped-def]
+def _intern(
+    source: UInt8s,
+    start: Int64s,
+    stop: Int64s,
+    lead: Int,
+    multiplier: np.uint64,
+    shift: Int,
+    slots: Int32s,
+    place: Int32s,
+    data: UInt8s,
+    offsets: Int64s,
+) -> Int:
     """Fill ``place``, ``data`` and ``offsets`` for `Spans.distinct`; return the number of distinct strings.
 
-    ``slots`` (int32 [2**k], initially 0) is a linear-probing hash table of indices plus one.
+    ``slots`` [2**k] (initially 0) is a linear-probing hash table of indices plus one.
     """
     n = offsets[0] = 0
     for span in range(len(start)):

@@ -15,7 +15,9 @@ import numpy as np
 
 from tocsin._compat.retirement import keep_names
 from tocsin.index.primitives.columns.byte_access import load_word, same_bytes
-from tocsin.index.primitives.columns.byte_rows import Int64s as Int64s
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt8s
+from tocsin.index.primitives.jit.annotations import Int32s as Int32s
+from tocsin.index.primitives.jit.annotations import Int64s as Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.needle_table import (
     COLUMNS,
@@ -43,7 +45,6 @@ from tocsin.index.primitives.text.needle_table import (
     hash_window,
     signature_of,
 )
-from tocsin.index.primitives.text.needle_table import Int32s as Int32s
 
 HIT_BYTES = 64
 """Peak memory per pair of a string and a predicate that it satisfies, until the pairs are sorted."""
@@ -89,20 +90,20 @@ class NeedleScratch(NamedTuple):
 
 
 @inlined
-def has_needles(table, group):  # type: ignore[no-untyped-def]
+def has_needles(table: NeedleTable, group: Int) -> Bool:
     """Return whether a group has any needle."""
     row = COLUMNS * group + FIRST_NEEDLE
     return row + COLUMNS < len(table.groups) and table.groups[row] < table.groups[row + COLUMNS]
 
 
 @inlined
-def is_found(scratch, needle):  # type: ignore[no-untyped-def]
+def is_found(scratch: NeedleScratch, needle: Int) -> Bool:
     """Return whether the last search has found a needle."""
     return scratch.met[needle] == scratch.state[_SEARCH]
 
 
 @kernel
-def search_needles(table, scratch, group, text, begin, end):  # type: ignore[no-untyped-def]
+def search_needles(table: NeedleTable, scratch: NeedleScratch, group: Int, text: UInt8s, begin: Int, end: Int) -> Int:
     """Write the needles of a group that occur in ``text[begin:end]`` to ``scratch.found``; return their number.
 
     ``text`` must have `WINDOW` more bytes after ``end``.
@@ -131,7 +132,7 @@ def search_needles(table, scratch, group, text, begin, end):  # type: ignore[no-
 
 
 @inlined
-def _pass_gate(gate, shift, in_use, text, first, stop, passed):  # type: ignore[no-untyped-def]
+def _pass_gate(gate: UInt8s, shift: Int, in_use: Int, text: UInt8s, first: Int, stop: Int, passed: Int64s) -> Int:
     """List the positions at which some width passes. Appends have no branch, because that cannot be predicted."""
     count = np.int64(0)
     for at in range(first, stop):
@@ -146,7 +147,7 @@ def _pass_gate(gate, shift, in_use, text, first, stop, passed):  # type: ignore[
 
 
 @inlined
-def _list_probes(table, scratch, own, text, end, passed):  # type: ignore[no-untyped-def]
+def _list_probes(table: NeedleTable, scratch: NeedleScratch, own: Int64s, text: UInt8s, end: Int, passed: Int) -> Int:
     """List the windows that their buckets may have. In a loop of their own, the cache misses overlap."""
     count = np.int64(0)
     first_whole = end - min(own[TAIL], LONG_NEEDLE) if own[WIDTHS] & WHOLE_SUFFIXES else end
@@ -161,14 +162,16 @@ def _list_probes(table, scratch, own, text, end, passed):  # type: ignore[no-unt
 
 
 @inlined
-def _add_probe(table, own, at, hashed, probes, count):  # type: ignore[no-untyped-def]
+def _add_probe(table: NeedleTable, own: Int64s, at: Int, hashed: np.uint64, probes: Int64s, count: Int) -> Int:
     bucket, check = bucket_of(hashed, own), check_of(hashed, own[SHIFT])
     probes[count, 0], probes[count, 1], probes[count, 2] = at, check, bucket
     return count + np.int64(signature_of(check) & ~table.bucket[bucket] == 0)
 
 
 @inlined
-def _read_bucket(table, scratch, own, probe, text, begin, end):  # type: ignore[no-untyped-def]
+def _read_bucket(
+    table: NeedleTable, scratch: NeedleScratch, own: Int64s, probe: Int64s, text: UInt8s, begin: Int, end: Int
+) -> None:
     for i in range(table.bucket[probe[2]] >> START_SHIFT, table.bucket[probe[2] + 1] >> START_SHIFT):
         entry = table.entry[i]
         if entry == CROWDED:
@@ -186,7 +189,7 @@ def _read_bucket(table, scratch, own, probe, text, begin, end):  # type: ignore[
 
 
 @kernel
-def _compare(table, scratch, needle, text, at, end):  # type: ignore[no-untyped-def]
+def _compare(table: NeedleTable, scratch: NeedleScratch, needle: Int, text: UInt8s, at: Int, end: Int) -> Int:
     """Return how many leading bytes of a needle are at ``text[at:end]``. Without a budget, only a few are compared."""
     most = min(table.offsets[needle + 1] - table.offsets[needle], end - at)
     most = most if scratch.state[_BUDGET] >= 0 else min(most, LONG_NEEDLE)
@@ -196,7 +199,9 @@ def _compare(table, scratch, needle, text, at, end):  # type: ignore[no-untyped-
 
 
 @kernel
-def _search_crowd(table, scratch, first, stop, text, at, end):  # type: ignore[no-untyped-def]
+def _search_crowd(
+    table: NeedleTable, scratch: NeedleScratch, first: Int, stop: Int, text: UInt8s, at: Int, end: Int
+) -> None:
     """Add the crowded needles that start at a position.
 
     They are all on the chain of parents of the greatest needle that does not exceed the text from there on. If the
@@ -222,13 +227,13 @@ def _search_crowd(table, scratch, first, stop, text, at, end):  # type: ignore[n
 
 
 @inlined
-def _add_found(scratch, needle):  # type: ignore[no-untyped-def]
+def _add_found(scratch: NeedleScratch, needle: Int) -> None:
     scratch.met[needle], scratch.found[scratch.state[_FOUND]] = scratch.state[_SEARCH], needle
     scratch.state[_FOUND] += 1
 
 
 @kernel
-def occurs(data, start, stop, text, begin, end):  # type: ignore[no-untyped-def]
+def occurs(data: UInt8s, start: Int, stop: Int, text: UInt8s, begin: Int, end: Int) -> Bool:
     """Return whether ``data[start:stop]`` occurs in ``text[begin:end]``, by Karp and Rabin's rolling hash."""
     length, wanted, hashed, power = stop - start, np.uint64(0), np.uint64(0), np.uint64(1)
     if length > end - begin:

@@ -11,7 +11,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.primitives.text.affixes import JOINTS, Affixes
@@ -131,7 +132,7 @@ def _prepare(text: str) -> str:
 
 
 @kernel
-def prepare_text(characters, data, start, stop, to):  # type: ignore[no-untyped-def]
+def prepare_text(characters: Int64s, data: UInt8s, start: Int, stop: Int, to: Int) -> Int:
     """Write `words.prepare` of ``data[start:stop]`` to ``data[to:]``; return the end, or `NEEDS_REFERENCE`.
 
     The result is at most three times as long. It has no dotless or dotted i, and no middle dot of Katakana.
@@ -155,12 +156,12 @@ def prepare_text(characters, data, start, stop, to):  # type: ignore[no-untyped-
 
 
 @inlined
-def _is_ascii_alphanumeric(byte):  # type: ignore[no-untyped-def]
+def _is_ascii_alphanumeric(byte: np.uint8) -> Bool:
     return _LOWER_A <= byte <= _LOWER_Z or _ZERO <= byte <= _NINE
 
 
 @kernel
-def _add_sign(data, first, at, end, out, piece, n):  # type: ignore[no-untyped-def]
+def _add_sign(data: UInt8s, first: Int, at: Int, end: Int, out: UInt8s, piece: Int, n: Int) -> Int:
     """Give the word ``out[piece:n]``, which ends at ``at`` in ``data[first:end]``, its sign; return its new end."""
     start, stop = at - (n - piece), at
     is_letter = _LOWER_A <= data[start] <= _LOWER_Z
@@ -178,7 +179,7 @@ def _add_sign(data, first, at, end, out, piece, n):  # type: ignore[no-untyped-d
 
 
 @kernel
-def _join_rows(rules, data, offsets, signs, out, out_offsets):  # type: ignore[no-untyped-def]
+def _join_rows(rules: WordRules, data: UInt8s, offsets: Offsets, signs: Bool, out: UInt8s, out_offsets: Int64s) -> None:
     out_offsets[0] = 0
     for row in range(len(offsets) - 1):
         n, start, end = out_offsets[row], np.int64(offsets[row]), np.int64(offsets[row + 1])
@@ -187,7 +188,7 @@ def _join_rows(rules, data, offsets, signs, out, out_offsets):  # type: ignore[n
 
 
 @kernel
-def join_text(rules, data, first, end, signs, out, n):  # type: ignore[no-untyped-def]
+def join_text(rules: WordRules, data: UInt8s, first: Int, end: Int, signs: Bool, out: UInt8s, n: Int) -> Int:
     """Write the words of the prepared ``data[first:end]`` to ``out[n:]``, between separators; return the end.
 
     The result is at most twice as long, plus one byte. Each piece between two boundaries is copied, and taken back if
@@ -225,7 +226,7 @@ def join_text(rules, data, first, end, signs, out, n):  # type: ignore[no-untype
 
 
 @kernel
-def _find_words(data, offsets, start, stop, first):  # type: ignore[no-untyped-def]
+def _find_words(data: UInt8s, offsets: Offsets, start: Int64s, stop: Int64s, first: Int64s) -> None:
     """Fill the outputs of `word_spans` without a branch per byte. ``start`` and ``stop`` need a spare entry.
 
     The empty words that end runs of Katakana are left out.

@@ -10,8 +10,9 @@ from collections.abc import Callable
 
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
 from tocsin.index.primitives.columns.terms import text_bytes
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, Spans, character_bytes, copy_bytes
 from tocsin.schemas.functions import texts
@@ -70,7 +71,7 @@ def reverse(keys: ByteRows) -> ByteRows:
 
 
 @kernel
-def _copy_ascii(data, lower, out):  # type: ignore[no-untyped-def]
+def _copy_ascii(data: UInt8s, lower: Bool, out: UInt8s) -> Int:
     """Copy the bytes, in lower case if ``lower`` is set; return the number of non-ASCII characters."""
     count = 0
     for i in range(len(data)):
@@ -81,7 +82,7 @@ def _copy_ascii(data, lower, out):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _find_runs(data, offsets, start, stop):  # type: ignore[no-untyped-def]
+def _find_runs(data: UInt8s, offsets: Offsets, start: Int64s, stop: Int64s) -> Int:
     """List the results of `find_run` in all rows, and return their number."""
     n = 0
     for row in range(len(offsets) - 1):
@@ -94,7 +95,7 @@ def _find_runs(data, offsets, start, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def find_run(data, first, at, end):  # type: ignore[no-untyped-def]
+def find_run(data: UInt8s, first: Int, at: Int, end: Int) -> tuple[Int, Int]:
     """Return the next run of non-ASCII characters from ``at`` on in ``data[first:end]``, or else ``end`` twice.
 
     A run includes the character before it, to which an accent may belong.
@@ -104,14 +105,24 @@ def find_run(data, first, at, end):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _skip(data, at, end, non_ascii):  # type: ignore[no-untyped-def]
+def _skip(data: UInt8s, at: Int, end: Int, non_ascii: Bool) -> Int:
     while at < end and (data[at] >= 0x80) == non_ascii:
         at += 1
     return at
 
 
 @kernel
-def _replace_runs(data, offsets, start, stop, place, results, separators, out, out_offsets):  # type: ignore[no-untyped-def]
+def _replace_runs(
+    data: UInt8s,
+    offsets: Offsets,
+    start: Int64s,
+    stop: Int64s,
+    place: Int32s,
+    results: UInt8s,
+    separators: Int64s,
+    out: UInt8s,
+    out_offsets: Int64s,
+) -> None:
     """Copy the rows, replacing run i by the part of ``results`` that follows ``separators[place[i]]``."""
     n = run = out_offsets[0] = 0
     for row in range(len(offsets) - 1):
@@ -125,7 +136,7 @@ def _replace_runs(data, offsets, start, stop, place, results, separators, out, o
 
 
 @kernel
-def _reverse(data, offsets, out):  # type: ignore[no-untyped-def]
+def _reverse(data: UInt8s, offsets: Offsets, out: UInt8s) -> None:
     for row in range(len(offsets) - 1):
         at, to = offsets[row], offsets[row + 1]
         out[at] = data[at]

@@ -6,6 +6,7 @@ import re
 
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined
 from tocsin.index.primitives.text.spans import character_bytes
 
@@ -25,7 +26,7 @@ def is_wildcard_pattern(pattern: str) -> bool:
 
 
 @inlined
-def match_wildcards(pattern, p, p_end, text, t, t_end):  # type: ignore[no-untyped-def]
+def match_wildcards(pattern: UInt8s, p: Int, p_end: Int, text: UInt8s, t: Int, t_end: Int) -> Int:
     """Return whether ``pattern[p:p_end]`` matches all of ``text[t:t_end]`` (both UTF-8), or `UNDECIDED`.
 
     After a mismatch, only the latest ``.*`` needs to consume one more character.

@@ -24,11 +24,12 @@ import numpy as np
 from tocsin.index.contract.engine import Engine
 from tocsin.index.contract.form import CompilingEngine
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
+from tocsin.index.primitives.jit.annotations import Bools
 from tocsin.index.segments.batch import is_compiling
 from tocsin.index.segments.building import raise_if_external
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.index.updates.loading import roles
-from tocsin.index.updates.loading.roles import Bools, Column
+from tocsin.index.updates.loading.roles import Column
 from tocsin.index.updates.loading.splitting import Family, group_rows, split_records
 from tocsin.index.updates.loading.stamping import Stamp, Variable
 from tocsin.index.updates.loading.tracing import Template, trace

@@ -19,6 +19,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.contract.needles import FRAMES, NeedleKind, encode_needles
+from tocsin.index.primitives.jit.annotations import Bools
 from tocsin.schemas.codecs.wire_subscription import as_time
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Contains
@@ -36,7 +37,6 @@ from tocsin.schemas.values import WEIGHT_LIMIT, score_term
 Column: TypeAlias = Sequence[Any]
 """One value for each row. All have the same type."""
 
-Bools: TypeAlias = npt.NDArray[np.bool_]
 Classes: TypeAlias = npt.NDArray[np.bool_] | npt.NDArray[np.uint8]
 
 MAX_NEAR_KEYWORDS, _MAX_NEAR_CHARACTERS = 9, 100

@@ -18,7 +18,8 @@ from typing import Any, Final, NamedTuple
 import msgspec
 import numpy as np
 
-from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s, compare
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets, compare
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 STRING, INTEGER, FLOAT = 1, 2, 3
@@ -103,17 +104,17 @@ def _decode_literals(literals: ByteRows, rows: Int64s) -> tuple[Int64s, list[Any
 
 
 @inlined
-def _is_digit(c):  # type: ignore[no-untyped-def]
+def _is_digit(c: Int | np.uint8) -> Bool:
     return _ZERO <= c <= _NINE
 
 
 @inlined
-def _is_in_word(c):  # type: ignore[no-untyped-def]
+def _is_in_word(c: Int) -> Bool:
     return _is_digit(c) or _LOWER_A <= c | 32 <= _LOWER_Z or c in (_UNDERSCORE, _DOT) or c >= 128
 
 
 @inlined
-def _character(data, at, stop):  # type: ignore[no-untyped-def]
+def _character(data: UInt8s, at: Int, stop: Int) -> tuple[Int, Int]:
     """Return the character at a position in a JSON string, and the next position. Past the end, it is 0."""
     if at >= stop:
         return np.int64(0), at
@@ -132,14 +133,14 @@ def _character(data, at, stop):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _copy(data, start, stop, out, at):  # type: ignore[no-untyped-def]
+def _copy(data: UInt8s, start: Int, stop: Int, out: UInt8s, at: Int) -> Int:
     for place in range(start, stop):
         out[at + place - start] = data[place]
     return at + stop - start
 
 
 @kernel
-def _copy_string(data, start, stop, out, at):  # type: ignore[no-untyped-def]
+def _copy_string(data: UInt8s, start: Int, stop: Int, out: UInt8s, at: Int) -> Int:
     out[at] = _QUOTE
     at = _copy(data, start, stop, out, at + 1)
     out[at], out[at + 1] = _QUOTE, _COMMA
@@ -147,7 +148,9 @@ def _copy_string(data, start, stop, out, at):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _split_number(data, at, stop, shapes, s, literals, t):  # type: ignore[no-untyped-def]
+def _split_number(
+    data: UInt8s, at: Int, stop: Int, shapes: UInt8s, s: Int, literals: UInt8s, t: Int
+) -> tuple[Int, Int, Int]:
     """Split off the number at a digit, unless it has an exponent or is malformed. Return ``at``, ``s`` and ``t``."""
     end, dots = at, 0
     while end < stop and (_is_digit(data[end]) or data[end] == _DOT):
@@ -165,7 +168,7 @@ def _split_number(data, at, stop, shapes, s, literals, t):  # type: ignore[no-un
 
 
 @kernel
-def _find_closing(data, at, stop, first, second):  # type: ignore[no-untyped-def]
+def _find_closing(data: UInt8s, at: Int, stop: Int, first: Int, second: Int) -> tuple[Int, Int]:
     """Return the start and the end of the next ``first``, or of the pair with ``second`` unless that is 0."""
     while at < stop:
         c, after = _character(data, at, stop)
@@ -182,7 +185,9 @@ def _find_closing(data, at, stop, first, second):  # type: ignore[no-untyped-def
 
 
 @kernel
-def _split_filter(data, at, stop, shapes, s, literals, t):  # type: ignore[no-untyped-def]
+def _split_filter(
+    data: UInt8s, at: Int, stop: Int, shapes: UInt8s, s: Int, literals: UInt8s, t: Int
+) -> tuple[Int, Int]:
     """Split a filter, which is still escaped as in JSON. Return ``s`` and ``t``."""
     previous, nothing = np.int64(_SPACE), np.int64(0)
     while at < stop:
@@ -211,7 +216,16 @@ def _split_filter(data, at, stop, shapes, s, literals, t):  # type: ignore[no-un
 
 
 @kernel
-def _split(data, offsets, names, name_start, shapes, shape_start, literals, literal_start):  # type: ignore[no-untyped-def]
+def _split(
+    data: UInt8s,
+    offsets: Offsets,
+    names: UInt8s,
+    name_start: Offsets,
+    shapes: UInt8s,
+    shape_start: Int64s,
+    literals: UInt8s,
+    literal_start: Int64s,
+) -> None:
     """Write the shape and the literals of each record. One that contains a marker gets an empty shape."""
     s = t = np.int64(0)
     for row in range(len(offsets) - 1):
@@ -255,7 +269,7 @@ def _split(data, offsets, names, name_start, shapes, shape_start, literals, lite
 
 
 @kernel
-def _find_first(data, offsets, slots, first):  # type: ignore[no-untyped-def]
+def _find_first(data: UInt8s, offsets: Int64s, slots: Int64s, first: Int64s) -> None:
     """Write the first row that equals each row. ``slots`` is an empty hash table whose size is a power of two."""
     for row in range(len(first)):
         start, stop = offsets[row], offsets[row + 1]

@@ -9,8 +9,7 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
-
-Int32s = npt.NDArray[np.int32]
+from tocsin.index.primitives.jit.annotations import Int32s
 
 
 def to_arrow(rows: ByteRows) -> pa.BinaryArray:

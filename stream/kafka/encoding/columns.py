@@ -8,8 +8,8 @@ import pyarrow as pa
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.primitives.columns.joined_rows import Column
+from tocsin.index.primitives.jit.annotations import Int32s
 from tocsin.index.segments.segment import MatchFields
-from tocsin.stream.base.common.arrow_columns import Int32s
 
 
 class EventColumns(NamedTuple):

@@ -11,8 +11,9 @@ import pyarrow as pa
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.primitives.columns.joined_rows import Column, Lookup, as_lookups, join, join_measured, joined_lengths
+from tocsin.index.primitives.jit.annotations import Int32s
 from tocsin.schemas.codecs.avro_notification import Emit
-from tocsin.stream.base.common.arrow_columns import Int32s, distinct_rows, from_arrow, run_bounds, to_arrow
+from tocsin.stream.base.common.arrow_columns import distinct_rows, from_arrow, run_bounds, to_arrow
 from tocsin.stream.kafka.encoding.columns import MatchColumns
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.encoding import Encoding, column_format, schema_prefix

@@ -12,7 +12,8 @@ import pyarrow as pa
 
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Int64s
 from tocsin.index.primitives.columns.joined_rows import Column, Lookup, as_lookups, join_measured, joined_lengths
-from tocsin.stream.base.common.arrow_columns import Int32s, from_arrow, run_bounds, to_arrow, to_list
+from tocsin.index.primitives.jit.annotations import Int32s
+from tocsin.stream.base.common.arrow_columns import from_arrow, run_bounds, to_arrow, to_list
 from tocsin.stream.kafka.encoding.columns import MatchColumns
 from tocsin.stream.kafka.formats import rows
 from tocsin.stream.kafka.formats.pieces import pieces

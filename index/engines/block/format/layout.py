@@ -9,16 +9,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from tocsin.index.primitives.jit.annotations import Float32s, Float64s, Int32s, Int64s, UInt8s, UInt16s
+
 # The other modules of the block engine import the array types from here.
-from tocsin.index.contract.arrays import Bools as Bools
-from tocsin.index.contract.arrays import Float32s as Float32s
-from tocsin.index.contract.arrays import Float64s as Float64s
-from tocsin.index.contract.arrays import Int32s as Int32s
-from tocsin.index.contract.arrays import Int64s as Int64s
-from tocsin.index.contract.arrays import UInt8s as UInt8s
-from tocsin.index.contract.arrays import UInt16s as UInt16s
-from tocsin.index.contract.arrays import UInt32s as UInt32s
-from tocsin.index.contract.arrays import UInt64s as UInt64s
 from tocsin.index.primitives.jit.kernel import bundle
 
 MATCH_ALL = 0

@@ -6,7 +6,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import KIND_SHIFT, LONG, TAIL_LIMIT, TAIL_SHIFT, UNIT, WORDS_LIMIT
+from tocsin.index.engines.block.format.layout import (
+    KIND_SHIFT,
+    LONG,
+    TAIL_LIMIT,
+    TAIL_SHIFT,
+    UNIT,
+    WORDS_LIMIT,
+    PostingArrays,
+)
+from tocsin.index.primitives.jit.annotations import Int, Int32s
 from tocsin.index.primitives.jit.kernel import inlined
 
 PREFETCH_WORDS = 256
@@ -20,26 +29,26 @@ class DecodedPosting(NamedTuple):
     ----------
     posting
         The index of the posting.
-    p, q
-        Its access predicate and secondary predicate.
+    access, secondary
+        The predicates of its group.
     kind
         `UNIT`, `LINEAR`, `GENERAL` or `LONG`, see `tocsin.index.engines.block.format.layout`.
     begin, end, tail
         The start of the match program, its end, and the end of the tail.
     """
 
-    posting: int
-    p: int
-    q: int
-    kind: int
-    begin: int
-    end: int
-    tail: int
+    posting: Int
+    access: Int
+    secondary: Int
+    kind: Int
+    begin: Int
+    end: Int
+    tail: Int
 
 
 @inlined
-def decode_head(head, words, k):  # type: ignore[no-untyped-def]
-    """Return (kind, program start, program end, tail end) for the posting at offset ``k`` of ``words`` (int32)."""
+def decode_head(head: Int, words: Int32s, k: Int) -> tuple[Int, Int, Int, Int]:
+    """Return (kind, program start, program end, tail end) for the posting at offset ``k`` of ``words``."""
     kind = head >> KIND_SHIFT
     if kind == LONG:
         stop = k + 1 + words[k]
@@ -49,7 +58,7 @@ def decode_head(head, words, k):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def decode_posting(posting, p, q, word, postings):  # type: ignore[no-untyped-def]
-    """Return the `DecodedPosting` of a posting that starts at offset ``word`` and is posted under p and q."""
+def decode_posting(posting: Int, access: Int, secondary: Int, word: Int, postings: PostingArrays) -> DecodedPosting:
+    """Return the `DecodedPosting` of a posting that starts at offset ``word``."""
     kind, k, end, tail = decode_head(np.int64(postings.record_head[posting]), postings.words, word)
-    return DecodedPosting(posting, p, q, kind, k, end, tail)
+    return DecodedPosting(posting, access, secondary, kind, k, end, tail)

@@ -13,13 +13,12 @@ import numpy as np
 
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.contract.matches import Matches
-from tocsin.index.engines.block.format.layout import UInt32s
 from tocsin.index.engines.block.matching.chunks.event_order import ChunkPlanner, EventOrder, identity_order
 from tocsin.index.engines.block.matching.chunks.spans import Span, Words, narrowest_width, spans
 from tocsin.index.engines.block.matching.collect.results import Part, write_matches
+from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists
 from tocsin.index.engines.block.matching.evaluation.sparse_eval import UNLISTED
-from tocsin.index.engines.block.matching.traversal.context import MatchContext
 from tocsin.index.engines.block.matching.traversal.workspace import SegmentArrays, with_fields
 from tocsin.index.engines.block.searching.chunk_steps import ChunkSteps
 from tocsin.index.engines.block.searching.routes import Route, divide_by_route
@@ -29,6 +28,7 @@ from tocsin.index.engines.block.translation.segment_tables import SegmentTables
 from tocsin.index.engines.block.translation.side_indexes.truths import TooManyTruths
 from tocsin.index.engines.block.translation.translator import Translator
 from tocsin.index.primitives.jit.addresses import DONE, Call, Pause, Slot
+from tocsin.index.primitives.jit.annotations import UInt32s
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.search.groups import Ranks, SegmentGroups
 from tocsin.index.search.query import FIRST, MIXED, STOP

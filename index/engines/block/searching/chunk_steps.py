@@ -6,13 +6,13 @@ import numpy as np
 
 from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.contract.matches import Matches
+from tocsin.index.engines.block.matching.chunks.buffers import HITS, IS_DONE, MATCHES
 from tocsin.index.engines.block.matching.collect.collector import Collector
 from tocsin.index.engines.block.matching.collect.results import Part
 from tocsin.index.engines.block.matching.collect.steps import write_heaps, write_hits
+from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 from tocsin.index.engines.block.matching.sorting.match_sort import sort_matches
 from tocsin.index.engines.block.matching.traversal import steps
-from tocsin.index.engines.block.matching.traversal.buffers import HITS, IS_DONE, MATCHES
-from tocsin.index.engines.block.matching.traversal.context import MatchContext
 from tocsin.index.engines.block.matching.traversal.heaps import TopKHeaps, heap_runs
 from tocsin.index.engines.block.matching.traversal.hits import HitCounts
 from tocsin.index.engines.block.searching.scratch import SharedScratch

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import Int64s
 from tocsin.index.engines.block.matching.chunks.event_order import EventOrder
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.index.search.groups import MAX_LABELS
 from tocsin.index.search.query import ALL, MAX_TOP_K, TOP_K
 from tocsin.index.search.segment_searcher import Request, Shape

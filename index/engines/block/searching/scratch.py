@@ -7,8 +7,8 @@ from typing import NamedTuple
 from tocsin.index.engines.block.matching.chunks.spans import DEFAULT_WIDTHS
 from tocsin.index.engines.block.matching.chunks.translated_block import Translation
 from tocsin.index.engines.block.matching.collect.few import MAX_MATCHES, SortSpace
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import HitBuffer, Hits, SingleMatches
 from tocsin.index.engines.block.matching.traversal.heaps import MAX_HEAP_SIZE, TopKHeaps
-from tocsin.index.engines.block.matching.traversal.hits import HitBuffer, Hits, SingleMatches
 from tocsin.index.engines.block.matching.traversal.steps import Width
 from tocsin.index.engines.block.matching.traversal.workspace import Workspace
 from tocsin.index.engines.block.simd import allocation

@@ -7,19 +7,20 @@ JIT is off, a vector is a NumPy array.
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any, SupportsIndex
 
 import numpy as np
 from llvmlite import ir
 from numba import types
 from numba.core import cgutils
-from numba.extending import intrinsic, models, overload, register_model
+from numba.extending import models, register_model
 
-from tocsin.index.engines.block.format.layout import UInt64s
+from tocsin.index.primitives.jit.annotations import UInt64s
+from tocsin.index.primitives.jit.extending import intrinsic, overload
 from tocsin.index.primitives.jit.instructions import address, broadcast
 
-Lanes = Sequence[int]
+Lanes = tuple[int, ...]
 """A tuple of length W. The length is part of its Numba type, so kernels are specialized for each W."""
 
 Index = SupportsIndex | tuple[SupportsIndex, ...]
@@ -85,52 +86,52 @@ def nonzero_words(mask: UInt64s) -> np.uint64:
 
 
 @overload(load)
-def _load(lanes, array, pos):  # type: ignore[no-untyped-def]
-    return lambda lanes, array, pos: _read(lanes, array, pos)  # type: ignore[call-arg]
+def _load(lanes: Any, array: Any, pos: Any) -> Any:
+    return lambda lanes, array, pos: _read(lanes, array, pos)
 
 
 @overload(store)
-def _store(mask, array, pos):  # type: ignore[no-untyped-def]
-    return lambda mask, array, pos: _write(mask, array, pos)  # type: ignore[call-arg]
+def _store(mask: Any, array: Any, pos: Any) -> Any:
+    return lambda mask, array, pos: _write(mask, array, pos)
 
 
 @overload(splat)
-def _splat(lanes, word):  # type: ignore[no-untyped-def]
-    return lambda lanes, word: _fill(lanes, np.uint64(word))  # type: ignore[call-arg]
+def _splat(lanes: Any, word: Any) -> Any:
+    return lambda lanes, word: _fill(lanes, np.uint64(word))
 
 
 @overload(any_bit)
-def _any_bit(mask):  # type: ignore[no-untyped-def]
-    return lambda mask: _is_any(mask)  # type: ignore[call-arg]
+def _any_bit(mask: Any) -> Any:
+    return lambda mask: _is_any(mask)
 
 
 @overload(count_bits)
-def _count_bits(mask):  # type: ignore[no-untyped-def]
-    return lambda mask: _bits(mask)  # type: ignore[call-arg]
+def _count_bits(mask: Any) -> Any:
+    return lambda mask: _bits(mask)
 
 
 @overload(nonzero_words)
-def _nonzero_words(mask):  # type: ignore[no-untyped-def]
-    return lambda mask: _words(mask)  # type: ignore[call-arg]
+def _nonzero_words(mask: Any) -> Any:
+    return lambda mask: _words(mask)
 
 
 @overload(operator.and_)
-def _and(a, b):  # type: ignore[no-untyped-def]
+def _and(a: Any, b: Any) -> Any:
     return (lambda a, b: _vector_and(a, b)) if isinstance(a, Vector) else None
 
 
 @overload(operator.or_)
-def _or(a, b):  # type: ignore[no-untyped-def]
+def _or(a: Any, b: Any) -> Any:
     return (lambda a, b: _vector_or(a, b)) if isinstance(a, Vector) else None
 
 
 @overload(operator.xor)
-def _xor(a, b):  # type: ignore[no-untyped-def]
+def _xor(a: Any, b: Any) -> Any:
     return (lambda a, b: _vector_xor(a, b)) if isinstance(a, Vector) else None
 
 
 @overload(operator.invert)
-def _invert(a):  # type: ignore[no-untyped-def]
+def _invert(a: Any) -> Any:
     return (lambda a: _vector_not(a)) if isinstance(a, Vector) else None
 
 
@@ -145,10 +146,10 @@ def _pointer(context: Any, builder: Any, signature: Any, arguments: Any, words: 
 
 
 @intrinsic
-def _read(_typing, lanes, array, pos):  # type: ignore[no-untyped-def]
+def _read(_typing: Any, lanes: Any, array: Any, pos: Any) -> Any:
     kind = Vector(len(lanes))
 
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         mask = builder.load(_pointer(context, builder, signature, arguments, kind.words))
         mask.align = 8
         return mask
@@ -157,8 +158,8 @@ def _read(_typing, lanes, array, pos):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def _write(_typing, mask, array, pos):  # type: ignore[no-untyped-def]
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+def _write(_typing: Any, mask: Any, array: Any, pos: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         builder.store(arguments[0], _pointer(context, builder, signature, arguments, mask.words)).align = 8
         return context.get_dummy_value()
 
@@ -166,10 +167,10 @@ def _write(_typing, mask, array, pos):  # type: ignore[no-untyped-def]
 
 
 @intrinsic
-def _fill(_typing, lanes, word):  # type: ignore[no-untyped-def]
+def _fill(_typing: Any, lanes: Any, word: Any) -> Any:
     kind = Vector(len(lanes))
 
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         return broadcast(builder, arguments[1], _shape(kind))
 
     return kind(lanes, word), generate
@@ -184,24 +185,24 @@ def _call(builder: Any, name: str, result: ir.Type, mask: Any) -> Any:
 
 
 @intrinsic
-def _is_any(_typing, mask):  # type: ignore[no-untyped-def]
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+def _is_any(_typing: Any, mask: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         return builder.icmp_unsigned("!=", _call(builder, "vector.reduce.or", _WORD, arguments[0]), _WORD(0))
 
     return types.boolean(mask), generate
 
 
 @intrinsic
-def _bits(_typing, mask):  # type: ignore[no-untyped-def]
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+def _bits(_typing: Any, mask: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         return _call(builder, "vector.reduce.add", _WORD, _call(builder, "ctpop", _shape(mask), arguments[0]))
 
     return types.int64(mask), generate
 
 
 @intrinsic
-def _words(_typing, mask):  # type: ignore[no-untyped-def]
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+def _words(_typing: Any, mask: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         nonzero = builder.icmp_unsigned("!=", arguments[0], ir.Constant(_shape(mask), None))
         return builder.zext(builder.bitcast(nonzero, ir.IntType(mask.words)), _WORD)
 
@@ -211,7 +212,7 @@ def _words(_typing, mask):  # type: ignore[no-untyped-def]
 def _instruction(name: str, arity: int) -> Callable[..., Any]:
     """Return a Numba intrinsic for the LLVM instruction ``name`` on ``arity`` masks."""
 
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         return getattr(builder, name)(*arguments)
 
     if arity == 1:

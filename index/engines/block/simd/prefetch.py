@@ -6,30 +6,34 @@ many more in flight.
 
 from __future__ import annotations
 
+from typing import Any
+
+import numpy.typing as npt
 from llvmlite import ir
 from numba import types
-from numba.extending import intrinsic, overload
 
+from tocsin.index.primitives.jit.annotations import Int
+from tocsin.index.primitives.jit.extending import intrinsic, overload
 from tocsin.index.primitives.jit.instructions import address
 
 LINE = 16
 """int32 elements per cache line."""
 
 
-def prefetch(array, row):  # type: ignore[no-untyped-def]
+def prefetch(array: npt.NDArray[Any], row: Int) -> None:
     """Prefetch the start of ``array[row]``. The index must not be negative, but may be past the end."""
 
 
 @overload(prefetch)
-def _prefetch(array, row):  # type: ignore[no-untyped-def]
-    return lambda array, row: _fetch(array, row)  # type: ignore[call-arg]
+def _prefetch(array: Any, row: Any) -> Any:
+    return lambda array, row: _fetch(array, row)
 
 
 @intrinsic
-def _fetch(_typing, array, row):  # type: ignore[no-untyped-def]
+def _fetch(_typing: Any, array: Any, row: Any) -> Any:
     """Emit ``llvm.prefetch`` for a read, with the highest locality (L1), into the data cache."""
 
-    def generate(context, builder, signature, arguments):  # type: ignore[no-untyped-def]
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         row = context.cast(builder, arguments[1], signature.args[1], types.intp)
         start = address(context, builder, signature.args[0], arguments[0], [row], ir.IntType(8))
         number = ir.IntType(32)

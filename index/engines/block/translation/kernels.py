@@ -15,6 +15,7 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     PENDING,
     REQUESTS,
     TERMS,
+    TranslatedBlock,
     reserve,
 )
 from tocsin.index.engines.block.translation.entries.appending import (
@@ -27,8 +28,6 @@ from tocsin.index.engines.block.translation.entries.appending import (
 )
 from tocsin.index.engines.block.translation.entries.inert_terms import is_inert
 from tocsin.index.engines.block.translation.functions.counts import read_count, tally_items
-from tocsin.index.engines.block.translation.functions.text_steps import append_texts
-from tocsin.index.engines.block.translation.guards.checks import apply_guards
 from tocsin.index.engines.block.translation.guards.stamps import (
     CALLED,
     EVERY_EVENT,
@@ -43,10 +42,15 @@ from tocsin.index.engines.block.translation.stand_ins.requests import serve_requ
 from tocsin.index.engines.block.translation.strings.first_search import search_entries
 from tocsin.index.engines.block.translation.strings.relevance import drop_irrelevant
 from tocsin.index.engines.block.translation.strings.string_tests import find_needle_hits, find_pattern_hits
+from tocsin.index.engines.block.translation.strings.text_terms import append_texts
+from tocsin.index.engines.block.translation.survivors.checks import apply_guards
+from tocsin.index.engines.block.translation.tables import Tables, TranslationScratch
 from tocsin.index.events import block_arrays
-from tocsin.index.events.block_arrays import NULL, OBJECT, UNKNOWN
+from tocsin.index.events.block_arrays import NULL, OBJECT, UNKNOWN, BlockArrays, Nodes
 from tocsin.index.events.encoding import INTEGER
 from tocsin.index.events.name_table import find_name
+from tocsin.index.primitives.columns.byte_rows import Offsets
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.callbacks import call_back
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND
@@ -58,7 +62,14 @@ _BLOCK_EVENTS, _BLOCK_NAMES, _BLOCK_TERMS = block_arrays.EVENTS, block_arrays.AT
 
 
 @kernel
-def translate_block(tables, scratch, block, has_nodes, has_fields, translated):  # type: ignore[no-untyped-def]
+def translate_block(
+    tables: Tables,
+    scratch: TranslationScratch,
+    block: BlockArrays,
+    has_nodes: Int,
+    has_fields: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """Translate `BlockArrays`: find the cheap predicates, apply the guards, and do the needed work that is compiled.
 
     ``has_nodes`` tells whether the block's nodes cover the segment's paths, and ``has_fields`` whether it has
@@ -94,7 +105,7 @@ def translate_block(tables, scratch, block, has_nodes, has_fields, translated): 
 
 
 @kernel
-def complete_block(tables, scratch, is_last, translated):  # type: ignore[no-untyped-def]
+def complete_block(tables: Tables, scratch: TranslationScratch, is_last: Bool, translated: TranslatedBlock) -> Bool:
     """Decide the patterns that terms need. Return False if there is no space; another call then continues.
 
     If the block has the results of all its evaluators, the call ``is_last``, and groups the entries and the hits.
@@ -117,7 +128,9 @@ def complete_block(tables, scratch, is_last, translated):  # type: ignore[no-unt
 
 
 @kernel
-def _add_block_terms(tables, scratch, block, translated):  # type: ignore[no-untyped-def]
+def _add_block_terms(
+    tables: Tables, scratch: TranslationScratch, block: BlockArrays, translated: TranslatedBlock
+) -> Bool:
     """Add the block's terms under their own numbers, and then their variants."""
     ordinal, terms = translated.ordinal, block.counts[_BLOCK_TERMS]
     for name in range(block.counts[_BLOCK_NAMES]):
@@ -147,7 +160,7 @@ def _add_block_terms(tables, scratch, block, translated):  # type: ignore[no-unt
 
 
 @inlined
-def _add_entries(scratch, block, event, translated):  # type: ignore[no-untyped-def]
+def _add_entries(scratch: TranslationScratch, block: BlockArrays, event: Int, translated: TranslatedBlock) -> Bool:
     """Log an event's values and their variants. Equal variants of several values keep only the largest weight."""
     first = translated.size[ENTRIES]
     for entry in range(block.offsets[event], block.offsets[event + 1]):
@@ -163,7 +176,15 @@ def _add_entries(scratch, block, event, translated):  # type: ignore[no-untyped-
 
 
 @kernel
-def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  # type: ignore[no-untyped-def]
+def _find_needs(
+    tables: Tables,
+    scratch: TranslationScratch,
+    block: BlockArrays,
+    has_nodes: Int,
+    event: Int,
+    first: Int,
+    translated: TranslatedBlock,
+) -> Bool:
     """Add the structure of an event whose entries start at ``first``, and find the evaluators that it needs."""
     needed = scratch.clock[0] + NEEDED
     stop = translated.size[ENTRIES]
@@ -207,7 +228,9 @@ def _find_needs(tables, scratch, block, has_nodes, event, first, translated):  #
 
 
 @kernel
-def _add_sole_elements(tables, scratch, nodes, event, count, translated):  # type: ignore[no-untyped-def]
+def _add_sole_elements(
+    tables: Tables, scratch: TranslationScratch, nodes: Nodes, event: Int, count: Int, translated: TranslatedBlock
+) -> Int:
     """Set the predicate of each path with one element, and call for the evaluators of each path with several.
 
     Return the new ``count`` of the evaluators that the event calls for, or -1 if there is no space.
@@ -230,7 +253,15 @@ def _add_sole_elements(tables, scratch, nodes, event, count, translated):  # typ
 
 
 @kernel
-def _serve_needs(tables, scratch, block, is_known, event, called, translated):  # type: ignore[no-untyped-def]
+def _serve_needs(
+    tables: Tables,
+    scratch: TranslationScratch,
+    block: BlockArrays,
+    is_known: Int,
+    event: Int,
+    called: Int,
+    translated: TranslatedBlock,
+) -> Bool:
     """Add the counts that an event of known structure needs, and request the other evaluators that Python calls."""
     clock, first = scratch.clock[0], translated.size[TERMS]
     for evaluator in scratch.called[:called]:
@@ -254,7 +285,7 @@ def _serve_needs(tables, scratch, block, is_known, event, called, translated):  
 
 
 @inlined
-def _add_integer(event, attribute, number, translated):  # type: ignore[no-untyped-def]
+def _add_integer(event: Int, attribute: Int, number: Int, translated: TranslatedBlock) -> Bool:
     """Give an event a new term, which has yet to be looked up."""
     if not (
         reserve(translated, ENTRIES, 1) and append_number(np.int64(attribute), np.int64(INTEGER), number, translated)
@@ -265,7 +296,7 @@ def _add_integer(event, attribute, number, translated):  # type: ignore[no-untyp
 
 
 @inlined
-def _call_for(trigger, tables, scratch, count):  # type: ignore[no-untyped-def]
+def _call_for(trigger: Int, tables: Tables, scratch: TranslationScratch, count: Int) -> Int:
     """Append the evaluators of a trigger to the ``count`` that the event calls for; return their new number."""
     called = scratch.clock[0] + CALLED
     for i in range(tables.triggers.start[trigger], tables.triggers.start[trigger + 1]):
@@ -278,7 +309,9 @@ def _call_for(trigger, tables, scratch, count):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def add_truths(scratch, event, start, rows, translated):  # type: ignore[no-untyped-def]
+def add_truths(
+    scratch: TranslationScratch, event: Int32s, start: Int64s, rows: Int32s, translated: TranslatedBlock
+) -> Bool:
     """See `tocsin.index.engines.block.translation.side_indexes.evaluator.Results.add_truths`."""
     if not (reserve(translated, TERMS, len(rows)) & reserve(translated, ENTRIES, len(rows))):
         return False
@@ -292,7 +325,17 @@ def add_truths(scratch, event, start, rows, translated):  # type: ignore[no-unty
 
 
 @kernel
-def add_values(tables, scratch, attribute, keys, offsets, event, place, weight, translated):  # type: ignore[no-untyped-def]
+def add_values(
+    tables: Tables,
+    scratch: TranslationScratch,
+    attribute: Int32s,
+    keys: UInt8s,
+    offsets: Offsets,
+    event: Int32s,
+    place: Int32s,
+    weight: Float64s,
+    translated: TranslatedBlock,
+) -> Bool:
     """See `side_indexes.evaluator.Results.add_values`. Their patterns are left to `complete_block`."""
     size = translated.size
     fits = reserve(translated, TERMS, len(attribute)) & reserve(translated, KEY_BYTES, len(keys))
@@ -315,7 +358,7 @@ def add_values(tables, scratch, attribute, keys, offsets, event, place, weight, 
 
 
 @kernel
-def _group_entries(translated):  # type: ignore[no-untyped-def]
+def _group_entries(translated: TranslatedBlock) -> None:
     """Group the entries by event, with a stable counting sort."""
     size, offsets = translated.size, translated.offsets
     _count(translated.log_event[: size[ENTRIES]], offsets[: size[EVENTS] + 2])
@@ -326,7 +369,7 @@ def _group_entries(translated):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _group_hits(grouped, translated):  # type: ignore[no-untyped-def]
+def _group_hits(grouped: Int, translated: TranslatedBlock) -> Int:
     """Group the hits by term in the same way, unless all of them are ``grouped`` already. Return their number."""
     size, test_start = translated.size, translated.test_start
     if size[HITS] != grouped:
@@ -338,7 +381,7 @@ def _group_hits(grouped, translated):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _count(groups, starts):  # type: ignore[no-untyped-def]
+def _count(groups: Int32s, starts: Int64s) -> None:
     """Set ``starts[g + 1]`` to the start of group g, so that filling the groups turns ``starts`` into their offsets."""
     starts[:] = 0
     for group in groups:

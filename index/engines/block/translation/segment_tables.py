@@ -10,14 +10,7 @@ import numpy as np
 
 from tocsin.index.contract.arrays import load_group
 from tocsin.index.contract.engine import Parts
-from tocsin.index.engines.block.format.layout import (
-    MATCH_ALL,
-    Int32s,
-    PostingArrays,
-    PredicateArrays,
-    ScoreArrays,
-    Sizes,
-)
+from tocsin.index.engines.block.format.layout import MATCH_ALL, PostingArrays, PredicateArrays, ScoreArrays, Sizes
 from tocsin.index.engines.block.matching.chunks.term_lookup import TermTables
 from tocsin.index.engines.block.translation.entries.inert_terms import NO_CELL_BOUNDS, CellBounds
 from tocsin.index.engines.block.translation.evaluators.count_triggers import add_count_triggers
@@ -37,15 +30,16 @@ from tocsin.index.engines.block.translation.segment_names import SegmentNames
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator
 from tocsin.index.engines.block.translation.side_indexes.lookup import SideIndexes
 from tocsin.index.engines.block.translation.side_indexes.shapes import no_shapes
-from tocsin.index.engines.block.translation.stand_ins.compared_values import Comparisons
-from tocsin.index.engines.block.translation.stand_ins.element_conditions import Conditions
-from tocsin.index.engines.block.translation.stand_ins.near_words import NearTables, no_near_tables
+from tocsin.index.engines.block.translation.stand_in_tables.comparisons import Comparisons
+from tocsin.index.engines.block.translation.stand_in_tables.conditions import Conditions
+from tocsin.index.engines.block.translation.stand_in_tables.near import NearTables, no_near_tables
 from tocsin.index.engines.block.translation.strings.relevance import list_pattern_postings
 from tocsin.index.engines.block.translation.strings.string_tests import StringTests
 from tocsin.index.engines.block.translation.tables import Structure, Tables, Triggers, Variants
 from tocsin.index.events.name_table import seeded_table
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.terms import Dictionary, bytes_value
+from tocsin.index.primitives.jit.annotations import Int32s
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.index.primitives.text.case_maps import NO_MAP, fold_map, lower_map
 from tocsin.index.primitives.text.tokeniser import word_rules

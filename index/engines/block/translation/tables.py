@@ -6,33 +6,29 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import (
-    Bools,
-    Int32s,
-    Int64s,
-    PredicateArrays,
-)
+from tocsin.index.engines.block.format.layout import PredicateArrays
 from tocsin.index.engines.block.matching.chunks.term_lookup import TermTables
 from tocsin.index.engines.block.translation.entries.inert_terms import CellBounds
 from tocsin.index.engines.block.translation.functions.arithmetic import Stack
 from tocsin.index.engines.block.translation.functions.counts import TALLY
 from tocsin.index.engines.block.translation.functions.recipes import Recipes
 from tocsin.index.engines.block.translation.functions.word_cache import WordCache
-from tocsin.index.engines.block.translation.guards.checks import Survivors
 from tocsin.index.engines.block.translation.guards.derivation import Guards
 from tocsin.index.engines.block.translation.guards.event_keys import EventKeys
 from tocsin.index.engines.block.translation.guards.facts import Facts
-from tocsin.index.engines.block.translation.guards.members import Members
+from tocsin.index.engines.block.translation.guards.members import Members, Survivors
 from tocsin.index.engines.block.translation.guards.programs import Programs
 from tocsin.index.engines.block.translation.side_indexes.shapes import Shapes
-from tocsin.index.engines.block.translation.stand_ins.compared_values import SPAN_COLUMNS, Comparisons
-from tocsin.index.engines.block.translation.stand_ins.element_conditions import Conditions, allocate_facts
-from tocsin.index.engines.block.translation.stand_ins.near_words import NearScratch, NearTables
-from tocsin.index.engines.block.translation.strings.string_tests import StringTables
+from tocsin.index.engines.block.translation.stand_in_tables.comparisons import SPAN_COLUMNS, Comparisons
+from tocsin.index.engines.block.translation.stand_in_tables.conditions import Conditions, allocate_facts
+from tocsin.index.engines.block.translation.stand_in_tables.near import NearScratch, NearTables
 from tocsin.index.events.name_table import NameTable
+from tocsin.index.primitives.jit.annotations import Bools, Int32s, Int64s
 from tocsin.index.primitives.jit.callbacks import Callback
 from tocsin.index.primitives.jit.kernel import bundle
 from tocsin.index.primitives.text.case_maps import CaseMap
+from tocsin.index.primitives.text.needle_table import NeedleTable
+from tocsin.index.primitives.text.pattern_index import PatternArrays
 from tocsin.index.primitives.text.prefilter import PrefilterScratch
 from tocsin.index.primitives.text.substrings import NeedleScratch
 from tocsin.index.primitives.text.tokeniser import WordRules
@@ -88,6 +84,29 @@ class Triggers(NamedTuple):
     is_untriggered: Bools
     has_untriggered: bool
     required_input: Int32s
+
+
+@bundle
+class StringTables(NamedTuple):
+    """The string predicates of a segment, for kernels.
+
+    Attributes
+    ----------
+    evaluator
+        int32 [attributes]: the evaluator of each attribute's patterns, or -1 if it has none.
+    first_pattern, first_needle
+        The predicate ids of the first pattern and of the first needle.
+    few_listed
+        See `FEW_LISTED`.
+    """
+
+    needles: NeedleTable
+    fold: CaseMap
+    patterns: PatternArrays
+    evaluator: Int32s
+    first_pattern: int
+    first_needle: int
+    few_listed: int
 
 
 @bundle

@@ -21,13 +21,18 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
 from tocsin.index.engines.block.translation import kernels
 from tocsin.index.engines.block.translation.entries.pruning import needs_pruning, prune_values
 from tocsin.index.engines.block.translation.functions.word_cache import WordConverter
-from tocsin.index.engines.block.translation.guards.batches import hash_survivors, keep_survivors, list_batch, list_pairs
-from tocsin.index.engines.block.translation.guards.checks import TOO_MANY
 from tocsin.index.engines.block.translation.guards.stamps import STATES
 from tocsin.index.engines.block.translation.segment_tables import SegmentTables
 from tocsin.index.engines.block.translation.side_indexes import truths
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Batch
 from tocsin.index.engines.block.translation.strings.string_tests import StringTests
+from tocsin.index.engines.block.translation.survivors.batches import (
+    hash_survivors,
+    keep_survivors,
+    list_batch,
+    list_pairs,
+)
+from tocsin.index.engines.block.translation.survivors.checks import TOO_MANY
 from tocsin.index.engines.block.translation.tables import TranslationScratch
 from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.column import Entries
@@ -225,7 +230,7 @@ class _Results:
     def add_truths(self, event: Int32s, start: Int64s, rows: Int32s) -> None:
         if self.running and len(rows) > MANY_TRUTHS * len(event):
             found, start, rows = (event, start, rows), np.empty_like(start), np.empty_like(rows)
-            keep_survivors(self._tables, self._scratch, *self.running, *found, start, rows, self._translation.block)
+            keep_survivors(self._tables, self._scratch, *self.running, *found, start, rows, self._translation.block)  # type: ignore[arg-type]
             rows = rows[: start[len(event)]]
         size = self._translation.block.size
         before = size.item(TERMS)

@@ -19,11 +19,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group, read_only
+from tocsin.index.contract.arrays import Arrays, load_group, read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.building.predicates.vocabulary import Vocabulary
 from tocsin.index.engines.classic.common import collector
 from tocsin.index.engines.classic.common.clauses import Clause
+from tocsin.index.engines.classic.common.collector import MatchCollector
 from tocsin.index.engines.classic.common.counters import CANDIDATES, ENTRIES, READ
 from tocsin.index.engines.classic.common.dnf_engine import DnfEngine
 from tocsin.index.engines.classic.common.event_matcher import BoundKernel, EventMatcher
@@ -32,6 +33,7 @@ from tocsin.index.engines.classic.common.ordinals import Owners, offer_owners
 from tocsin.index.engines.classic.kindex.postings import Postings, build_postings
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
@@ -121,7 +123,18 @@ class CountingMatcher(EventMatcher):
 
 
 @kernel
-def _match(event, top, view, attribute, postings, size, owners, tally, answers, counts):  # type: ignore[no-untyped-def]
+def _match(
+    event: int,
+    top: Int32s,
+    view: EventKeys,
+    attribute: Int32s,
+    postings: Postings,
+    size: Int32s,
+    owners: Owners,
+    tally: Tally,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> int:
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     while event < len(top) and collector.has_room(answers):
         collector.begin_event(answers, top[event])
@@ -151,13 +164,13 @@ def _match(event, top, view, attribute, postings, size, owners, tally, answers, 
 
 
 @inlined
-def _entries(key, postings):  # type: ignore[no-untyped-def]
+def _entries(key: Int, postings: Postings) -> Int:
     """Return the total length of a key's posting lists."""
     return postings.list_start[postings.key_list[key + 1]] - postings.list_start[postings.key_list[key]]
 
 
 @kernel
-def _count(key, postings, tally):  # type: ignore[no-untyped-def]
+def _count(key: Int, postings: Postings, tally: Tally) -> None:
     """Count the entries of an attribute's only key. Each entry is then a different literal."""
     start, stop = postings.list_start[postings.key_list[key]], postings.list_start[postings.key_list[key + 1]]
     touched = tally.state[0]
@@ -172,7 +185,7 @@ def _count(key, postings, tally):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _count_and_score(key, event_weight, postings, tally):  # type: ignore[no-untyped-def]
+def _count_and_score(key: Int, event_weight: float, postings: Postings, tally: Tally) -> None:
     """Count and score the entries of one key. A literal that is true through several keys is counted once."""
     start, stop = postings.list_start[postings.key_list[key]], postings.list_start[postings.key_list[key + 1]]
     for i in range(start, stop):
@@ -193,7 +206,7 @@ def _count_and_score(key, event_weight, postings, tally):  # type: ignore[no-unt
 
 
 @kernel
-def _offer_excluded(postings, tally, owners, answers):  # type: ignore[no-untyped-def]
+def _offer_excluded(postings: Postings, tally: Tally, owners: Owners, answers: MatchCollector) -> None:
     """Offer the conjunctions of the zero list, which have only exclusions, unless one is violated."""
     zero = len(postings.key_list) - 2
     start, stop = postings.list_start[postings.key_list[zero]], postings.list_start[postings.key_list[zero + 1]]
@@ -204,7 +217,7 @@ def _offer_excluded(postings, tally, owners, answers):  # type: ignore[no-untype
 
 
 @kernel
-def _offer_counted(unweighted, size, tally, owners, answers):  # type: ignore[no-untyped-def]
+def _offer_counted(unweighted: Bool, size: Int32s, tally: Tally, owners: Owners, answers: MatchCollector) -> None:
     """Offer the conjunctions whose count equals their size, and reset the counters."""
     for i in range(tally.state[0]):
         conjunction = tally.touched[i]

@@ -22,12 +22,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Float64s, Int32s, Int64s, UInt8s
+from tocsin.index.contract.arrays import Arrays
 from tocsin.index.engines.block.building.predicates.vocabulary import ALWAYS, NEVER
-from tocsin.index.engines.classic.common.keys import KeyTable
+from tocsin.index.engines.classic.common.keys import EventKeys, KeyTable
 from tocsin.index.engines.classic.common.literals import LiteralReader, WeightedLiteral
 from tocsin.index.engines.classic.common.unsupported import unsupported
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.expression import And, Expression, Or
 from tocsin.schemas.records import Subscription
@@ -171,7 +172,7 @@ def needs_no_key(words: Sequence[int], negated: Sequence[int]) -> bool:
 
 
 @inlined
-def mark_event_keys(event, view, stamp, frames):  # type: ignore[no-untyped-def]
+def mark_event_keys(event: Int, view: EventKeys, stamp: Int, frames: Frames) -> None:
     """Mark the event's keys with ``stamp``, which must differ from that of every earlier event."""
     for i in range(view.start[event], view.start[event + 1]):
         frames.stamp[view.key[i]] = stamp
@@ -179,7 +180,7 @@ def mark_event_keys(event, view, stamp, frames):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def holds(subscription, stamp, programs, frames):  # type: ignore[no-untyped-def]
+def holds(subscription: Int, stamp: Int, programs: Programs, frames: Frames) -> Bool:
     """Return whether a subscription is true for the marked event, by short-circuit evaluation."""
     first = programs.program_start[subscription]
     stop = programs.program_start[subscription + 1] - first
@@ -207,7 +208,7 @@ def holds(subscription, stamp, programs, frames):  # type: ignore[no-untyped-def
 
 
 @kernel
-def score(subscription, stamp, programs, frames):  # type: ignore[no-untyped-def]
+def score(subscription: Int, stamp: Int, programs: Programs, frames: Frames) -> Int:
     """Return the score of a true subscription. AND adds, and OR takes the maximum of its true arguments."""
     first = programs.program_start[subscription]
     stop = programs.program_start[subscription + 1] - first
@@ -238,7 +239,7 @@ def score(subscription, stamp, programs, frames):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _leaf_holds(leaf, stamp, programs, frames):  # type: ignore[no-untyped-def]
+def _leaf_holds(leaf: Int, stamp: Int, programs: Programs, frames: Frames) -> Bool:
     negated = programs.leaf_negated[leaf] != 0
     for i in range(programs.leaf_start[leaf], programs.leaf_start[leaf + 1]):
         if frames.stamp[programs.leaf_key[i]] == stamp:
@@ -247,7 +248,7 @@ def _leaf_holds(leaf, stamp, programs, frames):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _leaf_score(leaf, stamp, programs, frames):  # type: ignore[no-untyped-def]
+def _leaf_score(leaf: Int, stamp: Int, programs: Programs, frames: Frames) -> Int:
     total = np.int64(0)
     for i in range(programs.leaf_start[leaf], programs.leaf_start[leaf + 1]):
         key = programs.leaf_key[i]

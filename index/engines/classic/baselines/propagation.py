@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Float64s, Int32s, Int64s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.building.predicates import selectivity
 from tocsin.index.engines.block.building.predicates.vocabulary import (
@@ -36,6 +36,7 @@ from tocsin.index.engines.block.building.predicates.vocabulary import (
 )
 from tocsin.index.engines.classic.common import collector
 from tocsin.index.engines.classic.common.clauses import Clause
+from tocsin.index.engines.classic.common.collector import MatchCollector
 from tocsin.index.engines.classic.common.counters import CANDIDATES, ENTRIES, READ
 from tocsin.index.engines.classic.common.dnf_engine import DnfEngine
 from tocsin.index.engines.classic.common.event_matcher import BoundKernel, EventMatcher
@@ -45,6 +46,7 @@ from tocsin.index.engines.classic.common.range_axes import RangeAxes
 from tocsin.index.engines.classic.common.ranges import Method
 from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.primitives.jit.annotations import Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
@@ -211,7 +213,16 @@ class PropagationMatcher(EventMatcher):
 
 
 @kernel
-def _match(event, top, view, clusters, owners, table, answers, counts):  # type: ignore[no-untyped-def]
+def _match(
+    event: int,
+    top: Int32s,
+    view: EventKeys,
+    clusters: Clusters,
+    owners: Owners,
+    table: PredicateTable,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> int:
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     last = len(clusters.cluster_start) - 2
     while event < len(top) and collector.has_room(answers):
@@ -226,7 +237,7 @@ def _match(event, top, view, clusters, owners, table, answers, counts):  # type:
 
 
 @kernel
-def _satisfy(event, view, clusters, table, counts):  # type: ignore[no-untyped-def]
+def _satisfy(event: Int, view: EventKeys, clusters: Clusters, table: PredicateTable, counts: Int64s) -> Int:
     """Record the event's keys and satisfied predicates in the table, and return the number of predicates."""
     found = 0
     for i in range(view.start[event], view.start[event + 1]):
@@ -243,7 +254,9 @@ def _satisfy(event, view, clusters, table, counts):  # type: ignore[no-untyped-d
 
 
 @kernel
-def _verify(cluster, stamp, clusters, owners, table, answers):  # type: ignore[no-untyped-def]
+def _verify(
+    cluster: Int, stamp: Int, clusters: Clusters, owners: Owners, table: PredicateTable, answers: MatchCollector
+) -> Int:
     """Offer the cluster's conjunctions whose other literals are true, and return the cluster's size."""
     first, stop = clusters.cluster_start[cluster], clusters.cluster_start[cluster + 1]
     for conjunction in range(first, stop):
@@ -259,7 +272,7 @@ def _verify(cluster, stamp, clusters, owners, table, answers):  # type: ignore[n
 
 
 @inlined
-def _score(conjunction, stamp, clusters, table):  # type: ignore[no-untyped-def]
+def _score(conjunction: Int, stamp: Int, clusters: Clusters, table: PredicateTable) -> Int:
     total = np.int64(0)
     for i in range(clusters.leaf_start[conjunction], clusters.leaf_start[conjunction + 1]):
         key = clusters.leaf_key[i]

@@ -17,16 +17,26 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.classic.baselines.program_engine import ProgramEngine, ProgramMatcher
-from tocsin.index.engines.classic.baselines.programs import CLOSE, holds, mark_event_keys, needs_no_key, score
+from tocsin.index.engines.classic.baselines.programs import (
+    CLOSE,
+    Frames,
+    Programs,
+    holds,
+    mark_event_keys,
+    needs_no_key,
+    score,
+)
 from tocsin.index.engines.classic.common import collector
+from tocsin.index.engines.classic.common.collector import MatchCollector
 from tocsin.index.engines.classic.common.counters import CANDIDATES, ENTRIES, READ
 from tocsin.index.engines.classic.common.event_matcher import BoundKernel
 from tocsin.index.engines.classic.common.keys import EventKeys, KeyTable
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.slices import slice_indices
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 
@@ -115,7 +125,18 @@ class PScanMatcher(ProgramMatcher):
 
 
 @kernel
-def _match(event, top, view, programs, posted, points, frames, seen, answers, counts):  # type: ignore[no-untyped-def]
+def _match(
+    event: int,
+    top: Int32s,
+    view: EventKeys,
+    programs: Programs,
+    posted: ProgramPostings,
+    points: Int64s,
+    frames: Frames,
+    seen: Int64s,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> int:
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     while event < len(top) and collector.has_room(answers):
         collector.begin_event(answers, top[event])
@@ -139,6 +160,8 @@ def _match(event, top, view, programs, posted, points, frames, seen, answers, co
 
 
 @inlined
-def _evaluate(subscription, stamp, programs, points, frames, answers):  # type: ignore[no-untyped-def]
+def _evaluate(
+    subscription: Int, stamp: Int, programs: Programs, points: Int64s, frames: Frames, answers: MatchCollector
+) -> None:
     if not answers.is_dead[subscription] and holds(subscription, stamp, programs, frames):
         collector.offer(answers, subscription, points[subscription] + score(subscription, stamp, programs, frames))

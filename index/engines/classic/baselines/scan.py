@@ -13,12 +13,14 @@ from __future__ import annotations
 
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.classic.baselines.program_engine import ProgramEngine, ProgramMatcher
-from tocsin.index.engines.classic.baselines.programs import holds, mark_event_keys, score
+from tocsin.index.engines.classic.baselines.programs import Frames, Programs, holds, mark_event_keys, score
 from tocsin.index.engines.classic.common import collector
+from tocsin.index.engines.classic.common.collector import MatchCollector
 from tocsin.index.engines.classic.common.counters import CANDIDATES
 from tocsin.index.engines.classic.common.event_matcher import BoundKernel
 from tocsin.index.engines.classic.common.keys import EventKeys
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -44,7 +46,16 @@ class ScanMatcher(ProgramMatcher):
 
 
 @kernel
-def _match(event, top, view, programs, points, frames, answers, counts):  # type: ignore[no-untyped-def]
+def _match(
+    event: int,
+    top: Int32s,
+    view: EventKeys,
+    programs: Programs,
+    points: Int64s,
+    frames: Frames,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> int:
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     while event < len(top) and collector.has_room(answers):
         collector.begin_event(answers, top[event])

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s, UInt8s
 from tocsin.index.contract.matches import Matches, MatchRows
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 NO_THRESHOLD = np.iinfo(np.int64).min
@@ -78,20 +78,20 @@ class MatchCollector(NamedTuple):
 
 
 @inlined
-def has_room(answers):  # type: ignore[no-untyped-def]
+def has_room(answers: MatchCollector) -> Bool:
     """Return whether the buffers can take one more event, even if it matches every subscription."""
     return answers.state[0] + len(answers.place) <= len(answers.owner)
 
 
 @inlined
-def begin_event(answers, limit):  # type: ignore[no-untyped-def]
+def begin_event(answers: MatchCollector, limit: Int) -> None:
     """Start collecting the top ``limit`` matches of an event; 0 means all matches."""
     answers.state[1] = 0
     answers.state[2] = limit
 
 
 @inlined
-def finish_event(answers, event):  # type: ignore[no-untyped-def]
+def finish_event(answers: MatchCollector, event: Int) -> None:
     """Assign the collected matches to the event and clear ``place`` for the next one."""
     base = answers.state[0]
     stop = base + answers.state[1]
@@ -102,14 +102,14 @@ def finish_event(answers, event):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def threshold(answers):  # type: ignore[no-untyped-def]
+def threshold(answers: MatchCollector) -> Int:
     """Return the minimum competitive score: the heap's root once the heap is full, else `NO_THRESHOLD`."""
     base, size, limit = answers.state
     return answers.points[base] if limit > 0 and size >= limit else np.int64(NO_THRESHOLD)
 
 
 @inlined
-def offer(answers, owner, points):  # type: ignore[no-untyped-def]
+def offer(answers: MatchCollector, owner: Int, points: Int) -> None:
     """Offer a live subscription with the score of one of its satisfied clauses."""
     base, size, limit = answers.state
     i = answers.place[owner] - 1
@@ -132,12 +132,12 @@ def offer(answers, owner, points):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _worse(points, owner, other_points, other_owner):  # type: ignore[no-untyped-def]
+def _worse(points: Int, owner: Int, other_points: Int, other_owner: Int) -> Bool:
     return points < other_points or (points == other_points and owner > other_owner)
 
 
 @kernel
-def _sift_up(answers, base, i):  # type: ignore[no-untyped-def]
+def _sift_up(answers: MatchCollector, base: Int, i: Int) -> None:
     while i > 0:
         parent = (i - 1) >> 1
         if not _worse(
@@ -152,7 +152,7 @@ def _sift_up(answers, base, i):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _sift_down(answers, base, size, i):  # type: ignore[no-untyped-def]
+def _sift_down(answers: MatchCollector, base: Int, size: Int, i: Int) -> None:
     points, owner = answers.points, answers.owner
     while 2 * i + 1 < size:
         child = 2 * i + 1
@@ -167,7 +167,7 @@ def _sift_down(answers, base, size, i):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _swap(answers, base, i, j):  # type: ignore[no-untyped-def]
+def _swap(answers: MatchCollector, base: Int, i: Int, j: Int) -> None:
     points, owner = answers.points, answers.owner
     a, b = base + i, base + j
     points[a], points[b] = points[b], points[a]

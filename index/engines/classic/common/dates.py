@@ -14,9 +14,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
-Int64s = npt.NDArray[np.int64]
+from tocsin.index.primitives.jit.annotations import Int64s
 
 DAY_LEVEL = 37
 """The level that counts days since 1970-01-01. Lower levels are binary fractions of a day."""

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.classic.common import collector
+from tocsin.index.engines.classic.common.collector import MatchCollector
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined
 
 
@@ -27,7 +28,7 @@ class Owners(NamedTuple):
 
 
 @inlined
-def offer_owners(conjunction, points, owners, answers):  # type: ignore[no-untyped-def]
+def offer_owners(conjunction: Int, points: Int, owners: Owners, answers: MatchCollector) -> None:
     """Offer each live owner of a satisfied conjunction, with the score ``points`` plus its priority."""
     for i in range(owners.owner_start[conjunction], owners.owner_start[conjunction + 1]):
         owner = owners.owner[i]

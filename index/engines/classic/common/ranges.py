@@ -26,15 +26,16 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.contract.arrays import Float64s, Int32s, Int64s, UInt8s, load_group, read_only
+from tocsin.index.contract.arrays import load_group, read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.building.predicates.vocabulary import InRange
 from tocsin.index.engines.classic.common import dates
 from tocsin.index.engines.classic.common.range_axes import RangeAxes
 from tocsin.index.events.event_block import TIME_ATTRIBUTE, EventBlock
-from tocsin.index.primitives.columns.byte_rows import ByteRows, compare
+from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets, compare
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import Dictionary
+from tocsin.index.primitives.jit.annotations import Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.semantics.logic.attribute_names import parse_derivation
 
@@ -247,10 +248,12 @@ class RangeReader:
 
 
 @kernel
-def _rank_numbers(double, remainder, bound_double, bound_remainder, rank):  # type: ignore[no-untyped-def]
+def _rank_numbers(
+    double: Float64s, remainder: Int64s, bound_double: Float64s, bound_remainder: Int64s, rank: Int64s
+) -> None:
     """Rank numbers by binary search in ascending bounds: 2 i + 1 on bound i, 2 i just below it.
 
-    ``double`` (float64), ``remainder`` (int64) and the output ``rank`` (int64) have one element per number.
+    ``double``, ``remainder`` and the output ``rank`` have one element per number.
     """
     for t in range(len(rank)):
         d, r = double[t], remainder[t]
@@ -267,7 +270,16 @@ def _rank_numbers(double, remainder, bound_double, bound_remainder, rank):  # ty
 
 
 @kernel
-def _rank_texts(terms, data, offsets, first, stop, bound_data, bound_offsets, rank):  # type: ignore[no-untyped-def]
+def _rank_texts(
+    terms: Int64s,
+    data: UInt8s,
+    offsets: Offsets,
+    first: Int,
+    stop: Int,
+    bound_data: UInt8s,
+    bound_offsets: Int64s,
+    rank: Int64s,
+) -> None:
     """Rank strings like `_rank_numbers`, skipping the type byte that starts each term."""
     for t in range(len(terms)):
         begin, end = offsets[terms[t]] + 1, offsets[terms[t] + 1]

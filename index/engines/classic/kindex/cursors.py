@@ -12,13 +12,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.classic.common.counters import ENTRIES, READ
 from tocsin.index.engines.classic.common.keys import EventKeys
-from tocsin.index.engines.classic.kindex.pivots import NO_PIVOT, find_pivot, merge_lists
+from tocsin.index.engines.classic.kindex.pivots import NO_PIVOT, MergedLists, find_pivot, merge_lists
 from tocsin.index.engines.classic.kindex.postings import NO_SLOT, Postings
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt16s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 
@@ -69,7 +69,7 @@ class Cursors(NamedTuple):
 
 
 @kernel
-def gather_lists(first, stop, key, postings, cursors):  # type: ignore[no-untyped-def]
+def gather_lists(first: Int, stop: Int, key: Int32s, postings: Postings, cursors: Cursors) -> None:
     """Group the posting lists of ``key[first:stop]`` by size, with a counting sort.
 
     The sort is stable, so the lists of an attribute stay adjacent.
@@ -93,7 +93,7 @@ def gather_lists(first, stop, key, postings, cursors):  # type: ignore[no-untype
 
 
 @kernel
-def open_lists(low, high, postings, cursors, counts):  # type: ignore[no-untyped-def]
+def open_lists(low: Int, high: Int, postings: Postings, cursors: Cursors, counts: Int64s) -> Int:
     """Position lists [low, high) on their first entries, insertion-sort them by entry, and return their number."""
     current, which = cursors.current, cursors.which
     for i in range(low, high):
@@ -112,7 +112,7 @@ def open_lists(low, high, postings, cursors, counts):  # type: ignore[no-untyped
 
 
 @kernel
-def skip(n, next_id, entry, cursors, counts):  # type: ignore[no-untyped-def]
+def skip(n: Int, next_id: Int, entry: Int32s, cursors: Cursors, counts: Int64s) -> Int:
     """Advance every list to its first id >= ``next_id``, and return the number of lists not yet exhausted.
 
     Only a prefix of the lists is behind that id. The prefix is processed in reverse, so each list can be inserted into
@@ -145,7 +145,7 @@ def skip(n, next_id, entry, cursors, counts):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _seek(entry, low, stop, target):  # type: ignore[no-untyped-def]
+def _seek(entry: Int32s, low: Int, stop: Int, target: Int) -> Int:
     """Return the first position in [low, stop) whose entry is >= ``target``, by galloping search."""
     step = 1
     high = low
@@ -157,7 +157,7 @@ def _seek(entry, low, stop, target):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def count_true_literals(n, slot, cursors):  # type: ignore[no-untyped-def]
+def count_true_literals(n: Int, slot: UInt16s, cursors: Cursors) -> Int:
     """Count the distinct true literals of the first list's conjunction, which must have no violated exclusion."""
     cursors.stamp[0] += 1
     stamp, entry, count = cursors.stamp[0], cursors.current[0], 0
@@ -172,8 +172,10 @@ def count_true_literals(n, slot, cursors):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def find_satisfied(event, view, postings, cursors, merged, counts, out):  # type: ignore[no-untyped-def]
-    """Write the event's satisfied conjunctions to ``out`` (int32 [conjunctions]) and return their number."""
+def find_satisfied(
+    event: Int, view: EventKeys, postings: Postings, cursors: Cursors, merged: MergedLists, counts: Int64s, out: Int32s
+) -> Int:
+    """Write the event's satisfied conjunctions to ``out`` [conjunctions] and return their number."""
     gather_lists(view.start[event], view.start[event + 1], view.key, postings, cursors)
     found = 0
     for size in range(len(cursors.bucket) - 3, -1, -1):

@@ -25,12 +25,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int64s, UInt16s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.building.predicates.vocabulary import ALWAYS
 from tocsin.index.engines.classic.common import collector
 from tocsin.index.engines.classic.common.clauses import Clause
-from tocsin.index.engines.classic.common.collector import NO_THRESHOLD
+from tocsin.index.engines.classic.common.collector import NO_THRESHOLD, MatchCollector
 from tocsin.index.engines.classic.common.counters import CANDIDATES, SKIPPED_BY_LIST
 from tocsin.index.engines.classic.common.disjunctions import Cnf, read_cnfs, to_cnf
 from tocsin.index.engines.classic.common.event_matcher import BoundKernel, EventMatcher
@@ -44,6 +44,7 @@ from tocsin.index.engines.classic.kindex.postings import NO_SLOT, Postings, post
 from tocsin.index.engines.classic.kindex.pruning import bound_lists, falls_short, required_score
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s, UInt16s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.values import SCORE_SCALE
@@ -183,7 +184,21 @@ class KIndexCnfMatcher(EventMatcher):
 
 
 @kernel
-def _match(event, top, view, postings, disjunctions, owners, points, prune, cursors, merged, memory, answers, counts):  # type: ignore[no-untyped-def]
+def _match(
+    event: int,
+    top: Int32s,
+    view: EventKeys,
+    postings: Postings,
+    disjunctions: Disjunctions,
+    owners: Owners,
+    points: Int,
+    prune: Bool,
+    cursors: Cursors,
+    merged: MergedLists,
+    memory: Verification,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> int:
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     while event < len(top) and collector.has_room(answers):
         collector.begin_event(answers, top[event])
@@ -215,9 +230,20 @@ def _match(event, top, view, postings, disjunctions, owners, points, prune, curs
 
 
 @kernel
-def _match_size(  # type: ignore[no-untyped-def]
-    size, event_weight, postings, disjunctions, owners, points, bounded, cursors, merged, memory, answers, counts
-):
+def _match_size(
+    size: Int,
+    event_weight: Float64s,
+    postings: Postings,
+    disjunctions: Disjunctions,
+    owners: Owners,
+    points: Int,
+    bounded: Bool,
+    cursors: Cursors,
+    merged: MergedLists,
+    memory: Verification,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> None:
     """Offer the satisfied expressions of one size. ``points`` is the highest priority in the segment."""
     wanted = max(size, 1)
     merge_lists(cursors.bucket[size], cursors.bucket[size + 1], cursors.list, merged)
@@ -242,7 +268,15 @@ def _match_size(  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _count(n, expression, event_weight, postings, disjunctions, cursors, memory):  # type: ignore[no-untyped-def]
+def _count(
+    n: Int,
+    expression: Int,
+    event_weight: Float64s,
+    postings: Postings,
+    disjunctions: Disjunctions,
+    cursors: Cursors,
+    memory: Verification,
+) -> None:
     """Fill the counters and highest scores of an expression's disjunctions from the current list entries."""
     first, stop = disjunctions.disjunction_start[expression], disjunctions.disjunction_start[expression + 1]
     for i in range(first, stop):
@@ -279,7 +313,7 @@ def _count(n, expression, event_weight, postings, disjunctions, cursors, memory)
 
 
 @inlined
-def _score(expression, disjunctions, memory):  # type: ignore[no-untyped-def]
+def _score(expression: Int, disjunctions: Disjunctions, memory: Verification) -> Int:
     """Return an expression's score after `_count`, or `UNSATISFIED`."""
     total = np.int64(0)
     n = disjunctions.disjunction_start[expression + 1] - disjunctions.disjunction_start[expression]

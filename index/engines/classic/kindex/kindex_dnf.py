@@ -24,12 +24,12 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group, read_only
+from tocsin.index.contract.arrays import Arrays, load_group, read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.building.predicates.vocabulary import Vocabulary
 from tocsin.index.engines.classic.common import collector
 from tocsin.index.engines.classic.common.clauses import Clause
-from tocsin.index.engines.classic.common.collector import NO_THRESHOLD
+from tocsin.index.engines.classic.common.collector import NO_THRESHOLD, MatchCollector
 from tocsin.index.engines.classic.common.counters import CANDIDATES, SKIPPED_BY_LIST, SKIPPED_SIZES
 from tocsin.index.engines.classic.common.dnf_engine import DnfEngine
 from tocsin.index.engines.classic.common.event_matcher import BoundKernel, EventMatcher
@@ -41,6 +41,7 @@ from tocsin.index.engines.classic.kindex.pivots import NO_PIVOT, ListCapacities,
 from tocsin.index.engines.classic.kindex.postings import Postings, build_postings
 from tocsin.index.engines.classic.kindex.pruning import bound_lists, falls_short, required_score, size_upper_bound
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
@@ -118,7 +119,21 @@ class KIndexDnfMatcher(EventMatcher):
 
 
 @kernel
-def _match(event, top, view, attribute, postings, owners, size_points, prune, cursors, merged, sums, answers, counts):  # type: ignore[no-untyped-def]
+def _match(
+    event: int,
+    top: Int32s,
+    view: EventKeys,
+    attribute: Int32s,
+    postings: Postings,
+    owners: Owners,
+    size_points: Int64s,
+    prune: Bool,
+    cursors: Cursors,
+    merged: MergedLists,
+    sums: Int64s,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> int:
     """Match events from ``event`` on until the collector is full, and return the next event's index."""
     while event < len(top) and collector.has_room(answers):
         collector.begin_event(answers, top[event])
@@ -142,7 +157,18 @@ def _match(event, top, view, attribute, postings, owners, size_points, prune, cu
 
 
 @kernel
-def _match_size(size, event_weight, postings, owners, points, bounded, cursors, merged, answers, counts):  # type: ignore[no-untyped-def]
+def _match_size(
+    size: Int,
+    event_weight: Float64s,
+    postings: Postings,
+    owners: Owners,
+    points: Int,
+    bounded: Bool,
+    cursors: Cursors,
+    merged: MergedLists,
+    answers: MatchCollector,
+    counts: Int64s,
+) -> None:
     """Offer the satisfied conjunctions of one size: `kindex.cursors.find_satisfied` plus pruning.
 
     ``points`` is the highest priority among their owners.
@@ -169,7 +195,7 @@ def _match_size(size, event_weight, postings, owners, points, bounded, cursors, 
 
 
 @inlined
-def score(n, event_weight, postings, cursors):  # type: ignore[no-untyped-def]
+def score(n: Int, event_weight: Float64s, postings: Postings, cursors: Cursors) -> Int:
     """Return the fixed-point score of the first list's conjunction, rounding each term half to even."""
     total = np.int64(0)
     entry = cursors.current[0]

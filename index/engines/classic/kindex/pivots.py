@@ -12,10 +12,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Bools, Int32s, Int64s, read_only
+from tocsin.index.contract.arrays import read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.classic.kindex.postings import Postings
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bools, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 NO_PIVOT = -1
@@ -81,11 +82,19 @@ class MergedLists(NamedTuple):
 
 
 @kernel
-def _count_literals(postings, attribute, first_slot, seen, owner, count, capacity):  # type: ignore[no-untyped-def]
+def _count_literals(
+    postings: Postings,
+    attribute: Int32s,
+    first_slot: Int64s,
+    seen: Bools,
+    owner: Int32s,
+    count: Int32s,
+    capacity: Int32s,
+) -> None:
     """Set each list's ``capacity`` to the highest count that its expressions reach.
 
-    ``count`` (int32 [expressions]) is the number of positive literals so far on the attribute ``owner``; an attribute's
-    lists are adjacent. ``seen`` (bool [slots of all expressions]) makes a literal with several keys count once.
+    ``count`` [expressions] is the number of positive literals so far on the attribute ``owner``; an attribute's
+    lists are adjacent. ``seen`` [slots of all expressions] makes a literal with several keys count once.
     """
     for one in range(postings.key_list[len(postings.key_list) - 2]):
         most = 0
@@ -101,7 +110,7 @@ def _count_literals(postings, attribute, first_slot, seen, owner, count, capacit
 
 
 @kernel
-def merge_lists(low, high, lists, merged):  # type: ignore[no-untyped-def]
+def merge_lists(low: Int, high: Int, lists: Int32s, merged: MergedLists) -> None:
     """Group the lists ``lists[low:high]`` of one size by attribute. An attribute's lists must be adjacent."""
     merged.is_needed[0] = False
     head = low
@@ -115,7 +124,7 @@ def merge_lists(low, high, lists, merged):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def find_pivot(n, wanted, current, which, merged):  # type: ignore[no-untyped-def]
+def find_pivot(n: Int, wanted: Int, current: Int64s, which: Int64s, merged: MergedLists) -> Int:
     """Return the id at which the ``n >= wanted`` sorted lists first count as ``wanted``, or `NO_PIVOT`.
 
     A lower id occurs only in the lists before that place, which cannot make ``wanted`` of its literals true.

@@ -7,21 +7,29 @@ skipped, which preserves ties.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
 from tocsin.index.engines.classic.common.collector import NO_THRESHOLD
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
+if TYPE_CHECKING:
+    from tocsin.index.engines.classic.common.keys import EventKeys
+    from tocsin.index.engines.classic.kindex.cursors import Cursors
+    from tocsin.index.engines.classic.kindex.postings import Postings
+
 
 @inlined
-def required_score(least, points):  # type: ignore[no-untyped-def]
+def required_score(least: Int, points: Int) -> Int:
     """Return the score that an expression needs to reach the threshold ``least``, given the priority ``points``."""
     return least - points if least > NO_THRESHOLD else least
 
 
 @kernel
-def bound_lists(low, high, event_weight, postings, cursors):  # type: ignore[no-untyped-def]
+def bound_lists(low: Int, high: Int, event_weight: Float64s, postings: Postings, cursors: Cursors) -> None:
     """Set ``cursors.bound`` for the event's lists [low, high). The zero list Z contributes nothing."""
     zero = postings.key_list[len(postings.key_list) - 2]
     for i in range(low, high):
@@ -36,7 +44,7 @@ def bound_lists(low, high, event_weight, postings, cursors):  # type: ignore[no-
 
 
 @inlined
-def falls_short(n, pivot, enough, cursors):  # type: ignore[no-untyped-def]
+def falls_short(n: Int, pivot: Int, enough: Int, cursors: Cursors) -> Bool:
     """Return whether the bounds of the lists up to the pivot sum to less than ``enough`` (list pruning)."""
     total = np.int64(0)
     for i in range(n):
@@ -47,10 +55,10 @@ def falls_short(n, pivot, enough, cursors):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def size_upper_bound(size, view, attribute, cursors, sums):  # type: ignore[no-untyped-def]
+def size_upper_bound(size: Int, view: EventKeys, attribute: Int32s, cursors: Cursors, sums: Int64s) -> Int:
     """Return the sum of the ``size`` highest per-attribute bounds (size pruning).
 
-    ``sums`` (int64 [>= size]) is scratch space for those bounds, descending. An attribute's lists must be adjacent.
+    ``sums`` [>= size] is scratch space for those bounds, descending. An attribute's lists must be adjacent.
     """
     if not size:
         return np.int64(0)

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from tocsin.index.contract.arrays import Int32s, Int64s, UInt8s
+import numpy as np
+
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -44,8 +46,8 @@ class OpenNodes(NamedTuple):
 
 
 @kernel
-def evaluate_dewey(annotations, first, stop, labels, nodes):  # type: ignore[no-untyped-def]
-    """Return whether the true annotations ``annotations[first:stop]`` (int32, ascending, not empty) satisfy their tree.
+def evaluate_dewey(annotations: Int32s, first: Int, stop: Int, labels: LabelArrays, nodes: OpenNodes) -> np.uint64:
+    """Return whether the true annotations ``annotations[first:stop]`` (ascending, not empty) satisfy their tree.
 
     The time is proportional to the total length of the labels (theorem 2).
     """
@@ -65,7 +67,7 @@ def evaluate_dewey(annotations, first, stop, labels, nodes):  # type: ignore[no-
 
 
 @kernel
-def _common(edge, one, other):  # type: ignore[no-untyped-def]
+def _common(edge: Int32s, one: Int, other: Int) -> Int:
     """Return the length of two labels' common prefix. The loop ends because neither label is a prefix of the other."""
     length = 0
     while edge[one + length] == edge[other + length]:
@@ -74,7 +76,7 @@ def _common(edge, one, other):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _open(nodes, edge, label, depth, length):  # type: ignore[no-untyped-def]
+def _open(nodes: OpenNodes, edge: Int32s, label: Int, depth: Int, length: Int) -> None:
     """Open the nodes from ``depth`` down to a true leaf, and record the leaf in its parent."""
     while True:
         if depth & 1 == 0:
@@ -92,7 +94,7 @@ def _open(nodes, edge, label, depth, length):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _close(nodes, depth, until):  # type: ignore[no-untyped-def]
+def _close(nodes: OpenNodes, depth: Int, until: Int) -> None:
     """Close the open nodes deeper than ``until``, folding each result into its parent."""
     while depth > until:
         value = nodes.result[depth] if depth & 1 else nodes.result[depth] & nodes.last_child[depth]
@@ -104,8 +106,10 @@ def _close(nodes, depth, until):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def true_trees(annotations, annotation_tree, is_dead, labels, nodes, found):  # type: ignore[no-untyped-def]
-    """Write the live trees satisfied by ``annotations`` (int32, ascending) to ``found``, and return their number."""
+def true_trees(
+    annotations: Int32s, annotation_tree: Int32s, is_dead: UInt8s, labels: LabelArrays, nodes: OpenNodes, found: Int32s
+) -> int:
+    """Write the live trees satisfied by ``annotations`` (ascending) to ``found``, and return their number."""
     n = len(annotations)
     count = first = 0
     while first < n:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from tocsin.index.contract.arrays import Int32s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -25,11 +25,13 @@ class IntervalArrays(NamedTuple):
 
 
 @kernel
-def evaluate_interval(annotations, first, stop, leaves, intervals, matched, mark):  # type: ignore[no-untyped-def]
+def evaluate_interval(
+    annotations: Int32s, first: Int, stop: Int, leaves: Int, intervals: IntervalArrays, matched: Int64s, mark: Int
+) -> Bool:
     """Return whether some of the true intervals ``annotations[first:stop]`` tile 1 to ``leaves``.
 
     The paper sorts intervals by their start. Document order works too, because an interval that ends just before
-    another starts belongs to an earlier sibling. ``matched[i] == mark`` (int64 [leaves + 1]) means that 1 to i is
+    another starts belongs to an earlier sibling. ``matched[i] == mark`` [leaves + 1] means that 1 to i is
     tiled. ``mark`` is new for each tree, so nothing is cleared and the time is linear in the annotations (theorem 5).
     """
     matched[0] = mark
@@ -41,10 +43,18 @@ def evaluate_interval(annotations, first, stop, leaves, intervals, matched, mark
 
 
 @kernel
-def true_trees(annotations, annotation_tree, is_dead, intervals, matched, marks, found):  # type: ignore[no-untyped-def]
-    """Write the live trees satisfied by ``annotations`` (int32, ascending) to ``found``, and return their number.
+def true_trees(
+    annotations: Int32s,
+    annotation_tree: Int32s,
+    is_dead: UInt8s,
+    intervals: IntervalArrays,
+    matched: Int64s,
+    marks: Int64s,
+    found: Int32s,
+) -> int:
+    """Write the live trees satisfied by ``annotations`` (ascending) to ``found``, and return their number.
 
-    ``marks`` (int64 [1]) is the epoch of ``matched``, which advances for each tree.
+    ``marks`` [1] is the epoch of ``matched``, which advances for each tree.
     """
     n = len(annotations)
     count = first = 0

@@ -11,7 +11,7 @@ from abc import abstractmethod
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int32s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.classic.common.counters import CANDIDATES
 from tocsin.index.engines.classic.common.keys import EventKeys
@@ -22,6 +22,7 @@ from tocsin.index.engines.classic.kindex.postings import Postings, build_posting
 from tocsin.index.engines.classic.trees.tree_engine import SegmentTrees
 from tocsin.index.engines.classic.trees.tree_layout import PlaceArrays
 from tocsin.index.engines.classic.trees.tree_matcher import TreeMatcher
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -97,8 +98,8 @@ class IndexedTreeMatcher(TreeMatcher):
 
 
 @kernel
-def gather_places(conjunctions, places, true_at, epoch, out):  # type: ignore[no-untyped-def]
-    """Write the conjunctions' annotations to ``out`` (int32), mark them in ``true_at``, and return their number."""
+def gather_places(conjunctions: Int32s, places: PlaceArrays, true_at: Int64s, epoch: Int, out: Int32s) -> Int:
+    """Write the conjunctions' annotations to ``out``, mark them in ``true_at``, and return their number."""
     n = 0
     for conjunction in conjunctions:
         for i in range(places.place_start[conjunction], places.place_start[conjunction + 1]):

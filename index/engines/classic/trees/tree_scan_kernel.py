@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from tocsin.index.contract.arrays import Int32s, Int64s
-from tocsin.index.engines.classic.trees.tree_layout import CLOSE, OPEN_AND
+from tocsin.index.engines.classic.trees.tree_layout import CLOSE, OPEN_AND, AnnotationArrays, ProgramArrays
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.contract.score_frames import ScoreFrames
 
 
 class LiteralArrays(NamedTuple):
@@ -27,8 +30,8 @@ class LiteralArrays(NamedTuple):
 
 
 @kernel
-def conjunction_holds(conjunction, literals, held, epoch):  # type: ignore[no-untyped-def]
-    """Return whether all literals are true. The event has a key if ``held[key] == epoch`` (int64 [keys])."""
+def conjunction_holds(conjunction: Int, literals: LiteralArrays, held: Int64s, epoch: Int) -> Bool:
+    """Return whether all literals are true. The event has a key if ``held[key] == epoch`` [keys]."""
     for i in range(literals.conjunction_start[conjunction], literals.conjunction_start[conjunction + 1]):
         literal = literals.conjunction_literal[i]
         predicate = literal >> 1
@@ -43,7 +46,16 @@ def conjunction_holds(conjunction, literals, held, epoch):  # type: ignore[no-un
 
 
 @kernel
-def tree_holds(tree, trees, annotations, literals, held, epoch, frames, ends):  # type: ignore[no-untyped-def]
+def tree_holds(
+    tree: Int,
+    trees: ProgramArrays,
+    annotations: AnnotationArrays,
+    literals: LiteralArrays,
+    held: Int64s,
+    epoch: Int,
+    frames: ScoreFrames,
+    ends: Int64s,
+) -> Bool:
     """Return whether a tree is true, by short-circuit evaluation."""
     first = trees.tree_start[tree]
     program = trees.tree_program
@@ -70,8 +82,19 @@ def tree_holds(tree, trees, annotations, literals, held, epoch, frames, ends):  
 
 
 @kernel
-def scan(candidates, is_dead, trees, annotations, literals, held, epoch, frames, ends, found):  # type: ignore[no-untyped-def]
-    """Write the live ``candidates`` (int32) that are true to ``found``, in order, and return their number."""
+def scan(
+    candidates: Int32s,
+    is_dead: UInt8s,
+    trees: ProgramArrays,
+    annotations: AnnotationArrays,
+    literals: LiteralArrays,
+    held: Int64s,
+    epoch: Int,
+    frames: ScoreFrames,
+    ends: Int64s,
+    found: Int32s,
+) -> int:
+    """Write the live ``candidates`` that are true to ``found``, in order, and return their number."""
     count = 0
     for tree in candidates:
         if is_dead[tree] == 0 and tree_holds(tree, trees, annotations, literals, held, epoch, frames, ends):
@@ -81,7 +104,16 @@ def scan(candidates, is_dead, trees, annotations, literals, held, epoch, frames,
 
 
 @kernel
-def mark_true(found, scores, first, annotations, literals, held, epoch, true_at):  # type: ignore[no-untyped-def]
+def mark_true(
+    found: Int32s,
+    scores: UInt8s,
+    first: Int64s,
+    annotations: AnnotationArrays,
+    literals: LiteralArrays,
+    held: Int64s,
+    epoch: Int,
+    true_at: Int64s,
+) -> None:
     """Mark the true annotations of the scoring trees in ``found``. Those of tree t start at ``first[t]``."""
     for tree in found:
         if scores[tree] != 0:
@@ -91,14 +123,14 @@ def mark_true(found, scores, first, annotations, literals, held, epoch, true_at)
 
 
 @kernel
-def mark_event_keys(event, start, key, held, epoch):  # type: ignore[no-untyped-def]
-    """Mark the event's keys in ``held`` (int64 [keys]) with the epoch."""
+def mark_event_keys(event: Int, start: Int64s, key: Int32s, held: Int64s, epoch: Int) -> None:
+    """Mark the event's keys in ``held`` [keys] with the epoch."""
     for i in range(start[event], start[event + 1]):
         held[key[i]] = epoch
 
 
 @kernel
-def distinct_trees(annotations, annotation_tree, found):  # type: ignore[no-untyped-def]
+def distinct_trees(annotations: Int32s, annotation_tree: Int32s, found: Int32s) -> Int:
     """Write the distinct trees of ascending annotations to ``found``, and return their number."""
     count = 0
     for annotation in annotations:

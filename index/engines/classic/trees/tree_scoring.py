@@ -6,22 +6,41 @@ is enough. Trees without scoring leaves skip that pass.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.classic.trees.tree_layout import CLOSE, OPEN_AND
+from tocsin.index.engines.classic.trees.tree_layout import CLOSE, OPEN_AND, ProgramArrays
 from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.values import SCORE_SCALE
 
+if TYPE_CHECKING:
+    from tocsin.index.contract.score_frames import ScoreFrames
+    from tocsin.index.engines.classic.common.keys import EventKeys
+    from tocsin.index.engines.classic.trees.tree_leaves import LeafArrays
+
 
 @kernel
-def score_trees(event, found, n, trees, leaves, entries, true_at, epoch, frames, points):  # type: ignore[no-untyped-def]
+def score_trees(
+    event: Int,
+    found: Int32s,
+    n: Int,
+    trees: ProgramArrays,
+    leaves: LeafArrays,
+    entries: EventKeys,
+    true_at: Int64s,
+    epoch: Int,
+    frames: ScoreFrames,
+    points: Int64s,
+) -> None:
     """Write the scores of the trees ``found[:n]`` for the event.
 
     Parameters
     ----------
     event, found, n
-        The event's row in the block; the matched trees, int32 [>= n]; their number.
+        The event's row in the block; the matched trees [>= n]; their number.
     trees
         `tocsin.index.engines.classic.trees.tree_layout.ProgramArrays`.
     leaves
@@ -29,11 +48,11 @@ def score_trees(event, found, n, trees, leaves, entries, true_at, epoch, frames,
     entries
         `tocsin.index.engines.classic.common.keys.EventKeys` of the block.
     true_at, epoch
-        int64 [annotations]; an annotation is true if ``true_at[annotation] == epoch``.
+        [annotations]; an annotation is true if ``true_at[annotation] == epoch``.
     frames
         The evaluation stack.
     points
-        int64 [>= n], output: the fixed-point scores.
+        [>= n], output: the fixed-point scores.
     """
     for i in range(n):
         tree = found[i]
@@ -43,7 +62,16 @@ def score_trees(event, found, n, trees, leaves, entries, true_at, epoch, frames,
 
 
 @kernel
-def _tree_points(event, tree, trees, leaves, entries, true_at, epoch, frames):  # type: ignore[no-untyped-def]
+def _tree_points(
+    event: Int,
+    tree: Int,
+    trees: ProgramArrays,
+    leaves: LeafArrays,
+    entries: EventKeys,
+    true_at: Int64s,
+    epoch: Int,
+    frames: ScoreFrames,
+) -> Int:
     k, depth = trees.tree_start[tree], -1
     while True:
         word = trees.tree_program[k]
@@ -68,7 +96,7 @@ def _tree_points(event, tree, trees, leaves, entries, true_at, epoch, frames):  
 
 
 @kernel
-def _fold_child(frames, depth, truth, total):  # type: ignore[no-untyped-def]
+def _fold_child(frames: ScoreFrames, depth: Int, truth: Bool, total: Int) -> None:
     """Fold a child's value and score into its parent."""
     if frames.conjunction[depth]:
         frames.truth[depth] &= truth
@@ -79,7 +107,7 @@ def _fold_child(frames, depth, truth, total):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def score_leaf(event, leaf, leaves, entries):  # type: ignore[no-untyped-def]
+def score_leaf(event: Int, leaf: Int, leaves: LeafArrays, entries: EventKeys) -> Int:
     """Sum the weight products of the event's values that the leaf lists, rounding each like ``score_term``."""
     total = np.int64(0)
     first, stop = entries.start[event], entries.start[event + 1]

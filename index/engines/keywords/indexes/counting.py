@@ -14,10 +14,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, UInt8s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.keywords.indexes.search import BUFFERED_HITS, Items, SetIndex
 from tocsin.index.engines.keywords.indexes.term_sets import TermSets, WeightedSets, count_terms, to_starts
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 
 COUNTER_MAX = 255
@@ -77,7 +78,7 @@ class CountdownIndex(SetIndex):
         self._counter = np.empty(sets, np.uint8)
 
     def _search(self, items: Items, first: int, begin: Int64s, found: Int32s) -> tuple[int, int]:
-        return _count_down(self._lists, items, first, self._counter, begin, found)  # type: ignore[no-any-return]
+        return _count_down(self._lists, items, first, self._counter, begin, found)
 
 
 class AccumulatorIndex(SetIndex):
@@ -89,7 +90,7 @@ class AccumulatorIndex(SetIndex):
         self._counter = np.zeros(sets, np.uint8)
 
     def _search(self, items: Items, first: int, begin: Int64s, found: Int32s) -> tuple[int, int]:
-        return _accumulate(self._lists, items, first, self._counter, begin, found)  # type: ignore[no-any-return]
+        return _accumulate(self._lists, items, first, self._counter, begin, found)
 
 
 def _to_bytes(part: Int64s, whole: Int64s) -> UInt8s:
@@ -106,8 +107,10 @@ def _invert(sets: TermSets, weight: UInt8s, counter: UInt8s) -> Arrays:
 
 
 @kernel
-def _fill_lists(start, term, weight, cursor, list_set, list_weight):  # type: ignore[no-untyped-def]
-    """Append each set to the lists of its terms; ``cursor`` is int32 [vocabulary], the next free slot of each list."""
+def _fill_lists(
+    start: Int32s, term: Int32s, weight: UInt8s, cursor: Int32s, list_set: Int32s, list_weight: UInt8s
+) -> None:
+    """Append each set to the lists of its terms; ``cursor`` is [vocabulary], the next free slot of each list."""
     for number in range(len(start) - 1):
         for slot in range(start[number], start[number + 1]):
             to = cursor[term[slot]]
@@ -118,14 +121,16 @@ def _fill_lists(start, term, weight, cursor, list_set, list_weight):  # type: ig
 
 
 @kernel
-def copy_counters(source, target):  # type: ignore[no-untyped-def]
-    """Copy one uint8 array to another of the same length."""
+def copy_counters(source: UInt8s, target: UInt8s) -> None:
+    """Copy one array to another of the same length."""
     for i in range(len(source)):
         target[i] = source[i]
 
 
 @kernel
-def _count_down(lists, items, first, counter, begin, found):  # type: ignore[no-untyped-def]
+def _count_down(
+    lists: CountingLists, items: Items, first: int, counter: UInt8s, begin: Int64s, found: Int32s
+) -> tuple[int, int]:
     """Algorithm 1 with counters that saturate at 0, so each set is reported once."""
     list_set, list_weight = lists.list_set, lists.list_weight
     row, count, visited = first, np.int64(0), 0
@@ -138,7 +143,7 @@ def _count_down(lists, items, first, counter, begin, found):  # type: ignore[no-
                 number = list_set[posting]
                 before = np.int64(counter[number])
                 after = max(before - (np.int64(list_weight[posting]) if len(list_weight) else 1), 0)
-                counter[number] = after
+                counter[number] = after  # type: ignore[call-overload]
                 found[count] = number  # branchless: overwritten unless the counter just reached 0
                 count += (before > 0) & (after == 0)
         row += 1
@@ -147,7 +152,9 @@ def _count_down(lists, items, first, counter, begin, found):  # type: ignore[no-
 
 
 @kernel
-def _accumulate(lists, items, first, counter, begin, found):  # type: ignore[no-untyped-def]
+def _accumulate(
+    lists: CountingLists, items: Items, first: int, counter: UInt8s, begin: Int64s, found: Int32s
+) -> tuple[int, int]:
     """Add weights to counters that saturate at `COUNTER_MAX`. All counters are 0 between items."""
     list_set, list_weight = lists.list_set, lists.list_weight
     row, count, visited = first, np.int64(0), 0
@@ -160,7 +167,7 @@ def _accumulate(lists, items, first, counter, begin, found):  # type: ignore[no-
                 number = list_set[posting]
                 before = np.int64(counter[number])
                 after = min(before + np.int64(list_weight[posting]), COUNTER_MAX)
-                counter[number] = after
+                counter[number] = after  # type: ignore[call-overload]
                 found[count] = number  # branchless: overwritten unless the counter just reached the threshold
                 count += (before < COUNTER_MAX) & (after == COUNTER_MAX)
         for term in terms:

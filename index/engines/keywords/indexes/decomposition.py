@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.keywords.indexes.sorting import SortSpace, allocate_sort_space, sort_pairs
 from tocsin.index.engines.keywords.indexes.term_sets import TermSets, WeightedSets, check_slots
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 
@@ -81,7 +81,9 @@ def _run(weighted: WeightedSets, limit: int, subsets: int, slots: int) -> _Outpu
 
 
 @kernel
-def _enumerate(start, term, weight, needed, limit, space, output):  # type: ignore[no-untyped-def]
+def _enumerate(
+    start: Int32s, term: Int32s, weight: Int64s, needed: Int64s, limit: Int, space: _Workspace, output: _Output
+) -> None:
     """Enumerate subsets by backtracking over the terms in descending order of weight.
 
     A subset is emitted as soon as it reaches the threshold. Its last term is its lightest, so it is minimal. A branch
@@ -109,7 +111,7 @@ def _enumerate(start, term, weight, needed, limit, space, output):  # type: igno
 
 
 @inlined
-def _order_by_weight(weight, space):  # type: ignore[no-untyped-def]
+def _order_by_weight(weight: Int64s, space: _Workspace) -> None:
     count = len(weight)
     for i in range(count):
         space.key[i], space.position[i] = (1 << 42) - weight[i], i
@@ -120,7 +122,7 @@ def _order_by_weight(weight, space):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _emit(term, number, size, space, output):  # type: ignore[no-untyped-def]
+def _emit(term: Int32s, number: Int, size: Int, space: _Workspace, output: _Output) -> None:
     subset, low = output.size[0], output.size[1]
     output.size[0], output.size[1] = subset + 1, low + size
     if len(output.owner):

@@ -10,10 +10,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.keywords.indexes.search import BUFFERED_HITS, Items, SetIndex, mark_item
 from tocsin.index.engines.keywords.indexes.term_sets import TermSets, count_terms, to_starts
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 
 
@@ -64,12 +65,14 @@ class RankedKeyIndex(SetIndex):
         self._present = np.zeros(len(self._lists.entry_start) - 1, np.uint8)
 
     def _search(self, items: Items, first: int, begin: Int64s, found: Int32s) -> tuple[int, int]:
-        return _scan_lists(self._lists, items, first, self._present, begin, found)  # type: ignore[no-any-return]
+        return _scan_lists(self._lists, items, first, self._present, begin, found)
 
 
 @kernel
-def _fill_lists(start, term, single_cursor, entry_cursor, lists):  # type: ignore[no-untyped-def]
-    """Append each set to the list of its key; the cursors are int32 [vocabulary], the next free slot of each list."""
+def _fill_lists(
+    start: Int32s, term: Int32s, single_cursor: Int32s, entry_cursor: Int32s, lists: RankedKeyLists
+) -> None:
+    """Append each set to the list of its key; the cursors are [vocabulary], the next free slot of each list."""
     used = 0
     for number in range(len(start) - 1):
         low, last = start[number], start[number + 1] - 1
@@ -93,8 +96,10 @@ def _fill_lists(start, term, single_cursor, entry_cursor, lists):  # type: ignor
 
 
 @kernel
-def _scan_lists(lists, items, first, present, begin, found):  # type: ignore[no-untyped-def]
-    """Algorithm 2. ``present`` is uint8 [vocabulary] and all 0 between items."""
+def _scan_lists(
+    lists: RankedKeyLists, items: Items, first: int, present: UInt8s, begin: Int64s, found: Int32s
+) -> tuple[int, int]:
+    """Algorithm 2. ``present`` is [vocabulary] and all 0 between items."""
     entry_term, overflow = lists.entry_term, lists.overflow
     row, count, visited = first, 0, 0
     while row < len(items.start) - 1 and count < BUFFERED_HITS:

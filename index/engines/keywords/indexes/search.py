@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s, UInt8s
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined
 
 BUFFERED_HITS = 2**16
@@ -60,7 +60,7 @@ class SetIndex(ABC):
 
 
 @inlined
-def mark_item(items: Items, row: int, present: UInt8s, value: int) -> None:
-    """Set or clear the flags of an item's terms in ``present``, uint8 [vocabulary]."""
+def mark_item(items: Items, row: Int, present: UInt8s, value: Int) -> None:
+    """Set or clear the flags of an item's terms in ``present`` [vocabulary]."""
     for entry in range(items.start[row], items.start[row + 1]):
         present[items.term[entry]] = value

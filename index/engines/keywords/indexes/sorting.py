@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 _SHORT_RUN = 64
@@ -29,8 +29,8 @@ def allocate_sort_space(capacity: int) -> SortSpace:
 
 
 @kernel
-def sort_pairs(key, value, space):  # type: ignore[no-untyped-def]
-    """Sort ``key`` (int64, not negative) in ascending order and in place, moving ``value`` (int32) along with it."""
+def sort_pairs(key: Int64s, value: Int32s, space: SortSpace) -> None:
+    """Sort ``key`` (not negative) in ascending order and in place, moving ``value`` along with it."""
     count = len(key)
     if count <= _SHORT_RUN:
         _insertion_sort(key, value)
@@ -58,7 +58,7 @@ def sort_pairs(key, value, space):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _insertion_sort(key, value):  # type: ignore[no-untyped-def]
+def _insertion_sort(key: Int64s, value: Int32s) -> None:
     for i in range(1, len(key)):
         moved_key, moved_value, to = key[i], value[i], i
         while to > 0 and key[to - 1] > moved_key:
@@ -68,7 +68,9 @@ def _insertion_sort(key, value):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _scatter(key, value, count, shift, histogram, out_key, out_value):  # type: ignore[no-untyped-def]
+def _scatter(
+    key: Int64s, value: Int32s, count: Int, shift: Int, histogram: Int64s, out_key: Int64s, out_value: Int32s
+) -> None:
     """Run one counting-sort pass on the digit at bit ``shift``."""
     histogram[:] = 0
     for i in range(count):

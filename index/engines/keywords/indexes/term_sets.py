@@ -6,7 +6,7 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.errors import TocsinError
 
@@ -112,6 +112,6 @@ def merge_terms(start: Int32s, term: Int32s, weight: Int64s, vocabulary: int) ->
 
 
 @kernel
-def _count(term, counts):  # type: ignore[no-untyped-def]
+def _count(term: Int32s, counts: Int64s) -> None:
     for slot in range(len(term)):
         counts[term[slot]] += 1

@@ -11,11 +11,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.keywords.indexes.search import BUFFERED_HITS, Items, SetIndex, mark_item
-from tocsin.index.engines.keywords.indexes.sorting import allocate_sort_space, sort_pairs
+from tocsin.index.engines.keywords.indexes.sorting import SortSpace, allocate_sort_space, sort_pairs
 from tocsin.index.engines.keywords.indexes.term_sets import TermSets
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 
@@ -65,7 +66,7 @@ class TrieIndex(SetIndex):
         self._stack = np.empty((longest + 1, 3), np.int64)
 
     def _search(self, items: Items, first: int, begin: Int64s, found: Int32s) -> tuple[int, int]:
-        return _descend(self._trie, items, first, self._present, self._stack, begin, found)  # type: ignore[no-any-return]
+        return _descend(self._trie, items, first, self._present, self._stack, begin, found)
 
 
 def _build(sets: TermSets, compact: bool) -> Arrays:
@@ -93,11 +94,13 @@ def _build(sets: TermSets, compact: bool) -> Arrays:
 
 
 @kernel
-def _split_nodes(start, term, compact, trie, depth, key, space):  # type: ignore[no-untyped-def]
+def _split_nodes(
+    start: Int32s, term: Int32s, compact: Bool, trie: Trie, depth: Int32s, key: Int64s, space: SortSpace
+) -> Int:
     """Build the trie breadth first by an MSD radix sort of the sets, and return the number of nodes.
 
-    Until a node is split, ``set_start`` and ``set_stop`` delimit all sets of its subtree, and ``depth`` (int32 [nodes])
-    is the number of terms that they are known to share. ``key`` is scratch space, int64 [sets].
+    Until a node is split, ``set_start`` and ``set_stop`` delimit all sets of its subtree, and ``depth`` [nodes]
+    is the number of terms that they are known to share. ``key`` is scratch space [sets].
     """
     trie.node_term[0], trie.set_start[0], trie.set_stop[0], depth[0] = -1, 0, len(trie.node_set), 0
     node, nodes, labelled = 0, 1, 0
@@ -128,7 +131,7 @@ def _split_nodes(start, term, compact, trie, depth, key, space):  # type: ignore
 
 
 @inlined
-def _load_next_terms(start, term, members, shared, keys):  # type: ignore[no-untyped-def]
+def _load_next_terms(start: Int32s, term: Int32s, members: Int32s, shared: Int, keys: Int64s) -> Bool:
     """Write each set's next term plus 1, or 0 if it has ended. Return whether all sets continue with one term."""
     is_chain = len(members) > 0
     for i in range(len(members)):
@@ -139,11 +142,13 @@ def _load_next_terms(start, term, members, shared, keys):  # type: ignore[no-unt
 
 
 @kernel
-def _descend(trie, items, first, present, stack, begin, found):  # type: ignore[no-untyped-def]
+def _descend(
+    trie: Trie, items: Items, first: int, present: UInt8s, stack: Int64s, begin: Int64s, found: Int32s
+) -> tuple[int, int]:
     """Algorithm 3 as a depth-first traversal without recursion.
 
     At each node, the remaining terms of the item are merged with the node's children by binary search. ``stack`` is
-    int64 [longest set + 1, 3] and holds the position of that merge for each ancestor. ``present`` is uint8 [vocabulary]
+    [longest set + 1, 3] and holds the position of that merge for each ancestor. ``present`` is [vocabulary]
     and all 0 between items.
     """
     node_term = trie.node_term
@@ -179,7 +184,7 @@ def _descend(trie, items, first, present, stack, begin, found):  # type: ignore[
 
 
 @inlined
-def _lower_bound(values, low, high, wanted):  # type: ignore[no-untyped-def]
+def _lower_bound(values: Int32s, low: Int, high: Int, wanted: Int) -> Int:
     while low < high:
         middle = (low + high) >> 1
         if values[middle] < wanted:
@@ -190,7 +195,7 @@ def _lower_bound(values, low, high, wanted):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _contains_label(trie, node, present):  # type: ignore[no-untyped-def]
+def _contains_label(trie: Trie, node: Int, present: UInt8s) -> Bool:
     if len(trie.label_start):
         for slot in range(trie.label_start[node], trie.label_start[node + 1]):
             if not present[trie.label_term[slot]]:

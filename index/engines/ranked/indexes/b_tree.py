@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from tocsin.index.contract.arrays import Int64s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 COST, ID, LOW, HIGH, CHILD = range(5)
@@ -46,7 +46,7 @@ class NodePool(NamedTuple):
 
 
 @kernel
-def insert(pool, root, cost, id_, low, high):  # type: ignore[no-untyped-def]
+def insert(pool: NodePool, root: Int, cost: Int, id_: Int, low: Int, high: Int) -> Int:
     """Insert an interval with a new key and return the root; the pool must have more than `MAX_HEIGHT` free nodes."""
     if root == NO_NODE:
         root = _allocate(pool)
@@ -75,7 +75,7 @@ def insert(pool, root, cost, id_, low, high):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def delete(pool, root, cost, id_):  # type: ignore[no-untyped-def]
+def delete(pool: NodePool, root: Int, cost: Int, id_: Int) -> Int:
     """Delete an interval that is in the tree and return the root, which is `NO_NODE` if the tree is now empty."""
     leaf_depth = _descend(pool, root, cost, id_)
     _close_slot(pool, pool.path[leaf_depth, 0], pool.path[leaf_depth, 1])
@@ -96,8 +96,8 @@ def delete(pool, root, cost, id_):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def search(pool, root, position, cost, id_, keys):  # type: ignore[no-untyped-def]
-    """Fill ``keys``, int64 [limit, 2], with the first keys after a given one whose intervals contain a position.
+def search(pool: NodePool, root: Int, position: Int, cost: Int, id_: Int, keys: Int64s) -> Int:
+    """Fill ``keys`` [limit, 2] with the first keys after a given one whose intervals contain a position.
 
     Returns how many there are. The search is depth first and skips subtrees by their extent and their last key.
     """
@@ -120,7 +120,7 @@ def search(pool, root, position, cost, id_, keys):  # type: ignore[no-untyped-de
 
 
 @kernel
-def _descend(pool, node, cost, id_):  # type: ignore[no-untyped-def]
+def _descend(pool: NodePool, node: Int, cost: Int, id_: Int) -> Int:
     """Record the path to the leaf slot where a key is or belongs, and return the leaf's depth."""
     depth = 0
     while True:
@@ -136,7 +136,7 @@ def _descend(pool, node, cost, id_):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _merge_if_small(pool, parent, slot):  # type: ignore[no-untyped-def]
+def _merge_if_small(pool: NodePool, parent: Int, slot: Int) -> None:
     """Merge the children in ``slot`` and ``slot + 1`` if both exist and fit into one node."""
     if 0 <= slot < pool.size[parent] - 1:
         left, right = pool.slots[parent, slot, CHILD], pool.slots[parent, slot + 1, CHILD]
@@ -148,7 +148,7 @@ def _merge_if_small(pool, parent, slot):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _summarize(pool, node, parent, slot):  # type: ignore[no-untyped-def]
+def _summarize(pool: NodePool, node: Int, parent: Int, slot: Int) -> None:
     """Write a node's last key and exact extent to a slot of its parent."""
     slots, last = pool.slots, pool.size[node] - 1
     low, high = slots[node, last, LOW], slots[node, last, HIGH]
@@ -158,7 +158,7 @@ def _summarize(pool, node, parent, slot):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _move_tail(pool, node, first, receiver):  # type: ignore[no-untyped-def]
+def _move_tail(pool: NodePool, node: Int, first: Int, receiver: Int) -> None:
     for slot in range(first, pool.size[node]):
         _copy(pool, node, slot, receiver, pool.size[receiver])
         pool.size[receiver] += 1
@@ -166,45 +166,45 @@ def _move_tail(pool, node, first, receiver):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _open_slot(pool, node, slot):  # type: ignore[no-untyped-def]
+def _open_slot(pool: NodePool, node: Int, slot: Int) -> None:
     for other in range(pool.size[node], slot, -1):
         _copy(pool, node, other - 1, node, other)
     pool.size[node] += 1
 
 
 @kernel
-def _close_slot(pool, node, slot):  # type: ignore[no-untyped-def]
+def _close_slot(pool: NodePool, node: Int, slot: Int) -> None:
     pool.size[node] -= 1
     for other in range(slot, pool.size[node]):
         _copy(pool, node, other + 1, node, other)
 
 
 @inlined
-def _copy(pool, node, slot, to_node, to_slot):  # type: ignore[no-untyped-def]
+def _copy(pool: NodePool, node: Int, slot: Int, to_node: Int, to_slot: Int) -> None:
     for field in range(CHILD + 1):
         pool.slots[to_node, to_slot, field] = pool.slots[node, slot, field]
 
 
 @inlined
-def _write(pool, node, slot, cost, id_, low, high, child):  # type: ignore[no-untyped-def]
+def _write(pool: NodePool, node: Int, slot: Int, cost: Int, id_: Int, low: Int, high: Int, child: Int) -> None:
     slots = pool.slots
     slots[node, slot, COST], slots[node, slot, ID], slots[node, slot, CHILD] = cost, id_, child
     slots[node, slot, LOW], slots[node, slot, HIGH] = low, high
 
 
 @inlined
-def _is_after(pool, node, slot, cost, id_):  # type: ignore[no-untyped-def]
+def _is_after(pool: NodePool, node: Int, slot: Int, cost: Int, id_: Int) -> Bool:
     own = pool.slots[node, slot, COST]
     return own > cost or (own == cost and pool.slots[node, slot, ID] > id_)
 
 
 @inlined
-def _is_leaf(pool, node):  # type: ignore[no-untyped-def]
+def _is_leaf(pool: NodePool, node: Int) -> Bool:
     return pool.slots[node, 0, CHILD] == NO_NODE
 
 
 @inlined
-def _allocate(pool):  # type: ignore[no-untyped-def]
+def _allocate(pool: NodePool) -> Int:
     pool.free_count[0] -= 1
     node = pool.free[pool.free_count[0]]
     pool.size[node] = 0
@@ -212,6 +212,6 @@ def _allocate(pool):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _release(pool, node):  # type: ignore[no-untyped-def]
+def _release(pool: NodePool, node: Int) -> None:
     pool.free[pool.free_count[0]] = node
     pool.free_count[0] += 1

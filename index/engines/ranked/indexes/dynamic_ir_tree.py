@@ -18,6 +18,7 @@ import numpy as np
 
 from tocsin.index.engines.ranked.indexes import b_tree
 from tocsin.index.engines.ranked.indexes.b_tree import CHILD, MAX_HEIGHT, NO_NODE, NodePool
+from tocsin.index.primitives.jit.annotations import Int
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.values import INT64_MAX, INT64_MIN
 
@@ -44,7 +45,7 @@ class DynamicIRTree:
         none = np.zeros(0, np.int64)
         slots = np.zeros((0, branching + 1, CHILD + 1), np.int64)
         self.pool = NodePool(slots, none, none, np.zeros(1, np.int64), np.zeros((MAX_HEIGHT, 2), np.int64))
-        self.roots: dict[int, dict[int, int]] = {}
+        self.roots: dict[int, dict[int, Int]] = {}
         self._intervals: dict[int, tuple[int, int, int]] = {}
 
     def __len__(self) -> int:
@@ -97,12 +98,12 @@ class DynamicIRTree:
         for cost, id_ in heapq.merge(*(self._search(root, position) for root in path if root is not None)):
             yield id_, -cost
 
-    def _search(self, root: int, position: int) -> Iterator[list[int]]:
+    def _search(self, root: Int, position: int) -> Iterator[list[int]]:
         """Yield the keys of one R-tree in growing batches, since most trees contribute few of the top results."""
         last, limit = [INT64_MIN, 0], 2
         while True:
             keys = np.empty((limit, 2), np.int64)
-            batch = keys[: b_tree.search(self.pool, root, position, *last, keys)].tolist()
+            batch = keys[: b_tree.search(self.pool, root, position, *last, keys)].tolist()  # type: ignore[call-arg, arg-type]
             yield from batch
             if len(batch) < limit:
                 return

@@ -22,13 +22,13 @@ from typing import Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.contract.arrays import Int32s
 from tocsin.index.engines.ranked.indexes.interval_tree import build_interval_tree
 from tocsin.index.engines.ranked.indexes.layout import NO_NODES, Intervals, Layout
 from tocsin.index.engines.ranked.indexes.r_tree import build_levels, build_scored_list
 from tocsin.index.engines.ranked.indexes.segment_tree import build_segment_tree
 from tocsin.index.engines.ranked.indexes.sopt import build_arrangement
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Int32s
 from tocsin.index.primitives.jit.kernel import bundle
 from tocsin.schemas.errors import TocsinError
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Int, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 LOW_HALF = 2**32 - 1
@@ -14,13 +15,13 @@ LOW_HALF = 2**32 - 1
 
 
 @inlined
-def pack(first, second):  # type: ignore[no-untyped-def]
+def pack(first: Int, second: Int) -> Int:
     """Return a key that orders by ``first``, then by ``second``."""
     return np.int64(first) << 32 | np.int64(second)
 
 
 @kernel
-def push(heap, start, size, key):  # type: ignore[no-untyped-def]
+def push(heap: Int64s, start: Int, size: Int, key: Int) -> None:
     """Add a key to a heap that has ``size`` keys before the call."""
     hole = size
     while hole > 0 and key < heap[start + (hole - 1 >> 1)]:
@@ -30,7 +31,7 @@ def push(heap, start, size, key):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def replace_min(heap, start, size, key):  # type: ignore[no-untyped-def]
+def replace_min(heap: Int64s, start: Int, size: Int, key: Int) -> None:
     """Replace the smallest key."""
     hole, child = 0, 1
     while child < size:
@@ -44,7 +45,7 @@ def replace_min(heap, start, size, key):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def pop(heap, start, size):  # type: ignore[no-untyped-def]
+def pop(heap: Int64s, start: Int, size: Int) -> Int:
     """Remove and return the smallest key of a heap that has ``size`` keys before the call."""
     smallest = heap[start]
     replace_min(heap, start, size - 1, heap[start + size - 1])

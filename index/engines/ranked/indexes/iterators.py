@@ -18,10 +18,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int64s
-from tocsin.index.engines.ranked.indexes.forest import INTERVAL_PATH, SEGMENT_PATH
+from tocsin.index.engines.ranked.indexes.forest import INTERVAL_PATH, SEGMENT_PATH, Forest
 from tocsin.index.engines.ranked.indexes.heap import LOW_HALF, pack, pop, push, replace_min
 from tocsin.index.engines.ranked.indexes.layout import LEFT, RIGHT, SPLIT
+from tocsin.index.primitives.jit.annotations import Int, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 EXHAUSTED = -1
@@ -88,14 +88,14 @@ def allocate_iterators(iterators: int, cursors: int, counts: Int64s) -> Iterator
 
 
 @inlined
-def open_iterator(iterators, number):  # type: ignore[no-untyped-def]
+def open_iterator(iterators: Iterators, number: Int) -> None:
     """Reset an iterator. Open and probe iterators in ascending order from 0, before advancing any of them."""
     iterators.start[number] = iterators.start[number - 1] + iterators.size[number - 1] if number else 0
     iterators.size[number] = 0
 
 
 @kernel
-def probe(forest, index, position, iterators, number):  # type: ignore[no-untyped-def]
+def probe(forest: Forest, index: Int, position: Int, iterators: Iterators, number: Int) -> None:
     """Add the intervals of an index that contain a position, which must be in the index's domain, to an iterator."""
     first = np.int64(forest.first_list[index])
     lists = forest.first_list[index + 1] - first
@@ -117,13 +117,13 @@ def probe(forest, index, position, iterators, number):  # type: ignore[no-untype
 
 
 @inlined
-def peek(iterators, number):  # type: ignore[no-untyped-def]
+def peek(iterators: Iterators, number: Int) -> Int:
     """Return the rank of the current interval, or `EXHAUSTED`."""
     return iterators.heap[iterators.start[number]] >> 32 if iterators.size[number] else EXHAUSTED
 
 
 @kernel
-def advance(forest, iterators, number):  # type: ignore[no-untyped-def]
+def advance(forest: Forest, iterators: Iterators, number: Int) -> None:
     """Move an iterator that is not exhausted to its next interval."""
     heap, start, size = iterators.heap, iterators.start[number], iterators.size[number]
     current = heap[start] >> 32
@@ -141,7 +141,7 @@ def advance(forest, iterators, number):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _add_cursor(forest, list_, position, iterators, number):  # type: ignore[no-untyped-def]
+def _add_cursor(forest: Forest, list_: Int, position: Int, iterators: Iterators, number: Int) -> None:
     entry = _find_next(forest, list_, -1, position, iterators.counts)
     if entry >= 0:
         start, size = iterators.start[number], iterators.size[number]
@@ -152,7 +152,7 @@ def _add_cursor(forest, list_, position, iterators, number):  # type: ignore[no-
 
 
 @inlined
-def _find_next(forest, list_, previous, position, counts):  # type: ignore[no-untyped-def]
+def _find_next(forest: Forest, list_: Int, previous: Int, position: Int, counts: Int64s) -> Int:
     """Return a list's first entry after ``previous`` that contains the position; -1 stands for none in both."""
     if forest.selection[0] == SEGMENT_PATH:
         return previous + 1 if forest.list_start[list_] + previous + 1 < forest.list_start[list_ + 1] else -1
@@ -160,7 +160,7 @@ def _find_next(forest, list_, previous, position, counts):  # type: ignore[no-un
 
 
 @inlined
-def _search_r_tree(forest, list_, previous, position, counts):  # type: ignore[no-untyped-def]
+def _search_r_tree(forest: Forest, list_: Int, previous: Int, position: Int, counts: Int64s) -> Int:
     """Resume a left-first depth-first search of a list's R-tree (lemma 2.1).
 
     The search needs no stack, because the parent of box ``i`` is box ``i // branching`` of the next level. Each

@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.ranked.indexes.layout import Intervals, Layout
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -45,8 +45,16 @@ def build_levels(lengths: Int64s, low: Int32s, high: Int32s, branching: int) -> 
 
 
 @kernel
-def _fill_levels(entry_low, entry_high, branching, first_level, level_start, low, high):  # type: ignore[no-untyped-def]
-    """Copy the bounds of the entries, int32 [entries], to level 0 and compute the extents bottom-up."""
+def _fill_levels(
+    entry_low: Int32s,
+    entry_high: Int32s,
+    branching: Int,
+    first_level: Int64s,
+    level_start: Int64s,
+    low: Int32s,
+    high: Int32s,
+) -> None:
+    """Copy the bounds of the entries [entries] to level 0 and compute the extents bottom-up."""
     entry = 0
     for list_ in range(len(first_level) - 1):
         first = first_level[list_]

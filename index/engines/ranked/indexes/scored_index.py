@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, load_group
+from tocsin.index.contract.arrays import load_group
 from tocsin.index.engines.ranked.indexes.forest import Forest, build_forest, count_cursors
 from tocsin.index.engines.ranked.indexes.iterators import (
     EXHAUSTED,
     SORTED_ACCESSES,
     Counters,
+    Iterators,
     advance,
     allocate_iterators,
     open_iterator,
@@ -17,6 +18,7 @@ from tocsin.index.engines.ranked.indexes.iterators import (
     probe,
 )
 from tocsin.index.engines.ranked.indexes.layout import Intervals
+from tocsin.index.primitives.jit.annotations import Int, Int32s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.index.primitives.jit.prepared import prepared
 
@@ -71,7 +73,7 @@ def allocate_ranks(positions: Int32s, k: int) -> Int32s:
 
 
 @kernel
-def _find_top(forest, domain, positions, iterators, ranks):  # type: ignore[no-untyped-def]
+def _find_top(forest: Forest, domain: Int, positions: Int32s, iterators: Iterators, ranks: Int32s) -> None:
     for query in range(len(positions)):
         open_iterator(iterators, 0)
         if 0 <= positions[query] < domain:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import numpy as np
 
 from tocsin.index.engines.ranked.indexes.layout import Intervals, Layout
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -23,11 +24,11 @@ def build_segment_tree(intervals: Intervals) -> Layout:
 
 
 @kernel
-def _distribute(low, high, ends, entries):  # type: ignore[no-untyped-def]
+def _distribute(low: Int32s, high: Int32s, ends: Int64s, entries: Int32s) -> None:
     """Append each interval to its nodes, which is one pass of a counting sort.
 
-    ``low`` and ``high`` are int32 [intervals]. ``ends``, int64 [2 * positions], is incremented for every entry.
-    ``entries`` is int32 [entries], or empty for the pass that only counts.
+    ``low`` and ``high`` are [intervals]. ``ends`` [2 * positions] is incremented for every entry.
+    ``entries`` is [entries], or empty for the pass that only counts.
     """
     positions = len(ends) >> 1
     for interval in range(len(low)):

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s
 from tocsin.index.engines.ranked.indexes.heap import LOW_HALF, pack, pop, push
 from tocsin.index.engines.ranked.indexes.layout import Intervals, Layout
+from tocsin.index.primitives.jit.annotations import Bools, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 
@@ -43,11 +43,13 @@ def build_arrangement(intervals: Intervals) -> Layout:
 
 
 @kernel
-def _sweep(low, high, owner, following, starts, source, target):  # type: ignore[no-untyped-def]
+def _sweep(
+    low: Int32s, high: Int32s, owner: Int32s, following: Int32s, starts: Bools, source: Int32s, target: Int32s
+) -> Int:
     """Paint the intervals over the domain in rank order, with an edge from each block painted over; return the count.
 
     A visible block is a maximal run of positions last painted by one interval. For the block that starts at ``p``,
-    ``owner[p]`` is that interval or -1, and ``following[p]`` is the start of the next block; both are int32
+    ``owner[p]`` is that interval or -1, and ``following[p]`` is the start of the next block; both are
     [positions]. ``starts`` is the ordered set of block starts. An interval adds at most three blocks and every edge
     removes one, which bounds the edges by 3n (lemma 3.4).
     """
@@ -76,7 +78,7 @@ def _sweep(low, high, owner, following, starts, source, target):  # type: ignore
 
 
 @inlined
-def _add(tree, position):  # type: ignore[no-untyped-def]
+def _add(tree: Bools, position: Int) -> None:
     """Add to an ordered set: an implicit binary tree of flags, each set if its subtree has a member."""
     node = (len(tree) >> 1) + position
     while node and not tree[node]:
@@ -85,7 +87,7 @@ def _add(tree, position):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _remove(tree, position):  # type: ignore[no-untyped-def]
+def _remove(tree: Bools, position: Int) -> None:
     """Remove a member other than 0, which is never removed and so ends the loop below the root."""
     node = (len(tree) >> 1) + position
     tree[node] = False
@@ -95,7 +97,7 @@ def _remove(tree, position):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _find_floor(tree, position):  # type: ignore[no-untyped-def]
+def _find_floor(tree: Bools, position: Int) -> Int:
     """Return the greatest member that is at most ``position``; 0 is always a member."""
     leaves = len(tree) >> 1
     node = leaves + position
@@ -107,11 +109,20 @@ def _find_floor(tree, position):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _sort_topologically(low, source, target, in_degree, first_edge, next_edge, heap, order):  # type: ignore[no-untyped-def]
-    """Run Kahn's algorithm with a heap ordered by left endpoint, and write ``order``, int32 [intervals].
+def _sort_topologically(
+    low: Int32s,
+    source: Int32s,
+    target: Int32s,
+    in_degree: Int64s,
+    first_edge: Int64s,
+    next_edge: Int64s,
+    heap: Int64s,
+    order: Int32s,
+) -> None:
+    """Run Kahn's algorithm with a heap ordered by left endpoint, and write ``order`` [intervals].
 
-    ``in_degree``, int64 [intervals], is consumed. ``first_edge``, int64 [intervals] and all -1, and ``next_edge``,
-    int64 [edges], become the adjacency lists. ``heap`` is int64 [intervals].
+    ``in_degree`` [intervals] is consumed. ``first_edge`` [intervals], all -1, and ``next_edge``
+    [edges] become the adjacency lists. ``heap`` is [intervals].
     """
     for edge in range(len(source)):
         next_edge[edge] = first_edge[source[edge]]

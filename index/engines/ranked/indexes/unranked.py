@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s
 from tocsin.index.engines.ranked.indexes.interval_tree import build_interval_tree
 from tocsin.index.engines.ranked.indexes.layout import LEFT, RIGHT, SPLIT, Intervals
 from tocsin.index.engines.ranked.indexes.scored_index import allocate_ranks
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -50,10 +50,19 @@ class UnrankedIndex:
 
 
 @kernel
-def _collect(nodes, start, low, low_rank, high, high_rank, position, hits):  # type: ignore[no-untyped-def]
+def _collect(
+    nodes: Int32s,
+    start: Int64s,
+    low: Int32s,
+    low_rank: Int32s,
+    high: Int32s,
+    high_rank: Int32s,
+    position: Int,
+    hits: Int32s,
+) -> Int:
     """Copy a prefix or a suffix of each node on the position's path to ``hits``, and return the number of hits.
 
-    ``start`` is int64 [nodes + 1]. The four columns and ``hits`` are int32 [intervals].
+    ``start`` is [nodes + 1]. The four columns and ``hits`` are [intervals].
     """
     count, node = 0, 0 if len(nodes) else -1
     while node >= 0:

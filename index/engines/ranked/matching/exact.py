@@ -8,19 +8,21 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.engines.ranked.indexes.forest import Forest
 from tocsin.index.engines.ranked.indexes.heap import LOW_HALF
 from tocsin.index.engines.ranked.indexes.iterators import (
     DIRECT_ACCESSES,
     EXHAUSTED,
     SORTED_ACCESSES,
+    Iterators,
     advance,
     open_iterator,
     peek,
     probe,
 )
-from tocsin.index.engines.ranked.matching.positions import satisfies
-from tocsin.index.engines.ranked.matching.top_k import DELETED
+from tocsin.index.engines.ranked.matching.positions import EventPositions, satisfies
+from tocsin.index.engines.ranked.matching.top_k import DELETED, Collector
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 
@@ -44,7 +46,16 @@ class ExactTable(NamedTuple):
 
 
 @kernel
-def match_exact(table, forest, event, iterators, collector, start, limit, min_score):  # type: ignore[no-untyped-def]
+def match_exact(
+    table: ExactTable,
+    forest: Forest,
+    event: EventPositions,
+    iterators: Iterators,
+    collector: Collector,
+    start: Int,
+    limit: Int,
+    min_score: Int,
+) -> Int:
     """Write up to ``limit`` matches that reach ``min_score`` to the collector in rank order; return their number."""
     open_iterator(iterators, 0)
     for place in range(event.size[0]):
@@ -65,7 +76,7 @@ def match_exact(table, forest, event, iterators, collector, start, limit, min_sc
 
 
 @inlined
-def _passes_checks(table, rank, event, counts):  # type: ignore[no-untyped-def]
+def _passes_checks(table: ExactTable, rank: Int, event: EventPositions, counts: Int64s) -> Bool:
     checks, passes = table.checks, True
     if len(checks):
         counts[DIRECT_ACCESSES] += 1

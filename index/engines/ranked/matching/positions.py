@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Float64s, Int32s, Int64s
 from tocsin.index.engines.ranked.indexes.forest import narrow
 from tocsin.index.engines.ranked.indexes.heap import pack, pop, push
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.columns.numbers import NumberPairs
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 UNIVERSAL_AXIS = 0
@@ -80,10 +80,17 @@ def build_endpoints(axis: Int64s, bounds: NumberPairs, axes: int) -> tuple[Endpo
 
 
 @kernel
-def locate(endpoints, attribute_axis, term_attribute, double, remainder, term_key):  # type: ignore[no-untyped-def]
-    """Write the packed axis and position of each term to ``term_key``, int64 [terms], by binary search.
+def locate(
+    endpoints: Endpoints,
+    attribute_axis: Int64s,
+    term_attribute: Int32s,
+    double: Float64s,
+    remainder: Int64s,
+    term_key: Int64s,
+) -> None:
+    """Write the packed axis and position of each term to ``term_key`` [terms] by binary search.
 
-    ``attribute_axis`` is int64 [attributes], -1 for an attribute without an axis. ``double`` and ``remainder`` are the
+    ``attribute_axis`` is [attributes], -1 for an attribute without an axis. ``double`` and ``remainder`` are the
     terms' values. A term without an axis or with a NaN keeps its key.
     """
     doubles, remainders = endpoints.endpoint_double, endpoints.endpoint_remainder
@@ -104,7 +111,7 @@ def locate(endpoints, attribute_axis, term_attribute, double, remainder, term_ke
 
 
 @kernel
-def load_event(term, begin, end, term_key, event):  # type: ignore[no-untyped-def]
+def load_event(term: Int32s, begin: Int, end: Int, term_key: Int64s, event: EventPositions) -> None:
     """Replace the positions in ``event`` by those of the terms ``term[begin:end]``, sorted by heapsort."""
     for place in range(event.size[0]):
         event.position[event.keys[place] >> 32] = ABSENT
@@ -125,7 +132,7 @@ def load_event(term, begin, end, term_key, event):  # type: ignore[no-untyped-de
 
 
 @inlined
-def satisfies(event, axis, low, high):  # type: ignore[no-untyped-def]
+def satisfies(event: EventPositions, axis: Int, low: Int, high: Int) -> Bool:
     """Return whether the event has a position from ``low`` to ``high`` on an axis."""
     position = event.position[axis]
     if position != SEVERAL:

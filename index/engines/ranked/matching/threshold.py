@@ -16,19 +16,21 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.engines.ranked.indexes.forest import Forest
 from tocsin.index.engines.ranked.indexes.heap import LOW_HALF
 from tocsin.index.engines.ranked.indexes.iterators import (
     DIRECT_ACCESSES,
     EXHAUSTED,
     SORTED_ACCESSES,
+    Iterators,
     advance,
     open_iterator,
     peek,
     probe,
 )
-from tocsin.index.engines.ranked.matching.positions import satisfies
-from tocsin.index.engines.ranked.matching.top_k import offer, outranks, reverse, sort_matches
+from tocsin.index.engines.ranked.matching.positions import EventPositions, satisfies
+from tocsin.index.engines.ranked.matching.top_k import Collector, offer, outranks, reverse, sort_matches
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 REQUIRED = np.iinfo(np.int64).min
@@ -69,7 +71,17 @@ class RelaxedTable(NamedTuple):
 
 
 @kernel
-def match_relaxed(table, forest, event, iterators, collector, start, count, limit, min_score):  # type: ignore[no-untyped-def]
+def match_relaxed(
+    table: RelaxedTable,
+    forest: Forest,
+    event: EventPositions,
+    iterators: Iterators,
+    collector: Collector,
+    start: Int,
+    count: Int,
+    limit: Int,
+    min_score: Int,
+) -> Int:
     """Merge the relaxed matches into the ``count`` matches that the collector has in rank order; return the count."""
     lists = _open_dimensions(table, forest, event, iterators)
     if lists == 0:
@@ -108,7 +120,7 @@ def match_relaxed(table, forest, event, iterators, collector, start, count, limi
 
 
 @kernel
-def _open_dimensions(table, forest, event, iterators):  # type: ignore[no-untyped-def]
+def _open_dimensions(table: RelaxedTable, forest: Forest, event: EventPositions, iterators: Iterators) -> Int:
     """Open an iterator for each dimension in which the event has a hit, and return their number."""
     axes = len(table.first_dimension) - 1
     lists = begin = 0
@@ -126,7 +138,16 @@ def _open_dimensions(table, forest, event, iterators):  # type: ignore[no-untype
 
 
 @inlined
-def _visit(table, event, ordinal, counts, collector, start, count, limit):  # type: ignore[no-untyped-def]
+def _visit(
+    table: RelaxedTable,
+    event: EventPositions,
+    ordinal: Int,
+    counts: Int64s,
+    collector: Collector,
+    start: Int,
+    count: Int,
+    limit: Int,
+) -> Int:
     """Score a subscription unless it was seen before or is deleted, offer it if it matches, and return the count."""
     counts[SORTED_ACCESSES] += 1
     if collector.mark[ordinal] >= collector.epoch[0]:

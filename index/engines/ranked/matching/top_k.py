@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 DELETED = np.iinfo(np.int64).max
@@ -34,13 +34,13 @@ class Collector(NamedTuple):
 
 
 @inlined
-def outranks(score, ordinal, other_score, other_ordinal):  # type: ignore[no-untyped-def]
+def outranks(score: Int, ordinal: Int, other_score: Int, other_ordinal: Int) -> Bool:
     """Return whether a match comes before another: by descending score, then ascending ordinal."""
     return (score > other_score) | ((score == other_score) & (ordinal < other_ordinal))
 
 
 @kernel
-def reverse(collector, start, count):  # type: ignore[no-untyped-def]
+def reverse(collector: Collector, start: Int, count: Int) -> None:
     """Reverse matches, which turns a list in rank order into a heap."""
     ordinals, scores = collector.ordinal, collector.score
     for offset in range(count >> 1):
@@ -50,7 +50,7 @@ def reverse(collector, start, count):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def offer(collector, start, count, limit, score, ordinal):  # type: ignore[no-untyped-def]
+def offer(collector: Collector, start: Int, count: Int, limit: Int, score: Int, ordinal: Int) -> Int:
     """Add a match to the heap, evicting the worst one if there are already ``limit``; return the new count."""
     ordinals, scores = collector.ordinal, collector.score
     if count == limit:
@@ -69,7 +69,7 @@ def offer(collector, start, count, limit, score, ordinal):  # type: ignore[no-un
 
 
 @kernel
-def sort_matches(collector, start, count):  # type: ignore[no-untyped-def]
+def sort_matches(collector: Collector, start: Int, count: Int) -> None:
     """Turn the heap into a list in rank order (heapsort)."""
     ordinals, scores = collector.ordinal, collector.score
     for last in range(start + count - 1, start, -1):
@@ -79,7 +79,7 @@ def sort_matches(collector, start, count):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _replace_worst(collector, start, count, score, ordinal):  # type: ignore[no-untyped-def]
+def _replace_worst(collector: Collector, start: Int, count: Int, score: Int, ordinal: Int) -> None:
     ordinals, scores = collector.ordinal, collector.score
     hole, child = start, start + 1
     while child < start + count:

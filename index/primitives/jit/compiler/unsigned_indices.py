@@ -22,7 +22,7 @@ class UnsignedIndices(FunctionPass):
     def __init__(self) -> None:
         super().__init__()  # type: ignore[no-untyped-call]
 
-    def run_pass(self, state):  # type: ignore[no-untyped-def]
+    def run_pass(self, state: Any) -> bool:
         """Rewrite the signatures of array reads and writes; return whether any changed."""
         changed = {}
         for node, signature in state.calltypes.items():

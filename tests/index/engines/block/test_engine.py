@@ -16,11 +16,11 @@ from tests.support.strategies import events, rich_events, rich_subscriptions, su
 from tocsin.index.engines.block import matcher as matching
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.block.matcher import BlockMatcher
-from tocsin.index.engines.block.matching.chunks.fill_masks import LAST_EPOCH
 from tocsin.index.engines.block.matching.chunks.spans import Span, Words
 from tocsin.index.engines.block.matching.collect import collector
 from tocsin.index.engines.block.matching.sorting import match_sort
 from tocsin.index.engines.block.matching.traversal import heaps
+from tocsin.index.engines.block.matching.traversal.fill_masks import LAST_EPOCH
 from tocsin.index.engines.block.searching import routes, scratch
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search import segment_searcher

@@ -106,6 +106,17 @@ def test_docstrings_comments_and_unimported_modules_recompile_nothing(installed,
     assert installed.call() == "8 loaded"
 
 
+def test_annotations_and_their_imports_recompile_nothing(installed, tmp_path):
+    helper = tmp_path / "tocsin" / "index" / "helper.py"
+    source = f"from typing import TYPE_CHECKING\n{helper.read_text()}"
+    helper.write_text(source)
+    assert installed.call() == "8 compiled"
+    helper.with_name("pairs.py").write_text("class Pair: ...")
+    imports = "if TYPE_CHECKING:\n    from tocsin.index.pairs import Pair\n"
+    helper.write_text(source.replace("pick(pair):", 'pick(pair: "Pair") -> int:') + imports)
+    assert installed.call() == "8 loaded"
+
+
 def test_reordering_the_fields_of_an_argument_recompiles(installed):
     assert installed.call() == "8 compiled"
     assert installed.call(fields=("other", "values")) == "40 compiled"

@@ -8,8 +8,9 @@ import numpy as np
 
 from tocsin.index.engines.block.building.compiler.programs import PartTable
 from tocsin.index.engines.block.building.compiler.scores import NodeScores
-from tocsin.index.engines.block.format.layout import MATCH_ALL, NO_LEAF, TAIL_LIMIT, Bools, Float64s, Int32s, Int64s
+from tocsin.index.engines.block.format.layout import MATCH_ALL, NO_LEAF, TAIL_LIMIT
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 MAX_COPIES = 6
@@ -95,8 +96,8 @@ def _by_probability(clauses: Clauses, sizes: Int64s, probability: Float64s) -> I
 
 
 @kernel
-def _insertion_sort(start, conjunct, probability):  # type: ignore[no-untyped-def]
-    """Insertion-sort each clause's conjuncts in place by ``probability`` (float64 [nodes])."""
+def _insertion_sort(start: Int64s, conjunct: Int32s, probability: Float64s) -> None:
+    """Insertion-sort each clause's conjuncts in place by ``probability`` [nodes]."""
     for clause in range(len(start) - 1):
         for i in range(start[clause] + 1, start[clause + 1]):
             moved = conjunct[i]
@@ -109,10 +110,19 @@ def _insertion_sort(start, conjunct, probability):  # type: ignore[no-untyped-de
 
 
 @kernel
-def _plan_clauses(start, conjunct, parts, uniform, chosen, simple, accesses, lengths):  # type: ignore[no-untyped-def]
+def _plan_clauses(
+    start: Int64s,
+    conjunct: Int32s,
+    parts: PartTable,
+    uniform: Bools,
+    chosen: Int64s,
+    simple: Bools,
+    accesses: Int64s,
+    lengths: Int64s,
+) -> None:
     """Choose each clause's cheapest part for access, and count its access predicates and remaining parts.
 
-    ``chosen`` (int64 [clauses]) gets the position of that part in ``conjunct``, or -1 if no part has an access set.
+    ``chosen`` [clauses] gets the position of that part in ``conjunct``, or -1 if no part has an access set.
     """
     for clause in range(len(chosen)):
         best, cost, rows, is_exact, is_uniform = np.int64(-1), np.inf, np.int64(1), False, True
@@ -127,8 +137,8 @@ def _plan_clauses(start, conjunct, parts, uniform, chosen, simple, accesses, len
 
 
 @kernel
-def _fill_parts(start, conjunct, chosen, scores, programs):  # type: ignore[no-untyped-def]
-    """Write the planned access predicates and parts to `Programs`. ``scores`` is bool [nodes]."""
+def _fill_parts(start: Int64s, conjunct: Int32s, chosen: Int64s, scores: Bools, programs: Programs) -> None:
+    """Write the planned access predicates and parts to `Programs`. ``scores`` is [nodes]."""
     access_start, part_start, parts = programs.access_start, programs.part_start, programs.parts
     for clause in range(len(chosen)):
         pos, at = access_start[clause], chosen[clause]

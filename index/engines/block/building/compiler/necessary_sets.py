@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int64s
+from tocsin.index.primitives.jit.annotations import Int, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 MAX_EXACT = 6
@@ -52,7 +52,7 @@ def find_necessary_sets(start: Int64s, weight: Int64s, slack: Int64s) -> Necessa
 
 
 @kernel
-def _list_sets(start, weight, slack, sets):  # type: ignore[no-untyped-def]
+def _list_sets(start: Int64s, weight: Int64s, slack: Int64s, sets: NecessarySets) -> None:
     for owner in range(len(slack)):
         first, count = start[owner], start[owner + 1] - start[owner]
         if count <= MAX_EXACT:
@@ -62,7 +62,7 @@ def _list_sets(start, weight, slack, sets):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _list_minimal_sets(owner, first, count, weight, slack, sets):  # type: ignore[no-untyped-def]
+def _list_minimal_sets(owner: Int, first: Int, count: Int, weight: Int64s, slack: Int, sets: NecessarySets) -> None:
     """List the sets that weigh more than the slack, but not without their lightest member."""
     for subset in range(1, 1 << count):
         total, lightest = np.int64(0), slack + 1
@@ -77,7 +77,7 @@ def _list_minimal_sets(owner, first, count, weight, slack, sets):  # type: ignor
 
 
 @inlined
-def _list_runs(owner, first, count, weight, slack, sets):  # type: ignore[no-untyped-def]
+def _list_runs(owner: Int, first: Int, count: Int, weight: Int64s, slack: Int, sets: NecessarySets) -> None:
     """Cut the summands, as a ring, into runs that weigh more than the slack. Stop if a run would repeat the first."""
     at = np.int64(0)
     for _ in range(RUNS if weight[first : first + count].sum() > slack else 0):
@@ -91,14 +91,14 @@ def _list_runs(owner, first, count, weight, slack, sets):  # type: ignore[no-unt
 
 
 @inlined
-def _add_member(summand, sets):  # type: ignore[no-untyped-def]
+def _add_member(summand: Int, sets: NecessarySets) -> None:
     if sets.size[1] < len(sets.member):
         sets.set[sets.size[1]], sets.member[sets.size[1]] = sets.size[0], summand
     sets.size[1] += 1
 
 
 @inlined
-def _end_set(owner, sets):  # type: ignore[no-untyped-def]
+def _end_set(owner: Int, sets: NecessarySets) -> None:
     if sets.size[0] < len(sets.owner):
         sets.owner[sets.size[0]] = owner
     sets.size[0] += 1

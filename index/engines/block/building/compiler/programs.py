@@ -35,12 +35,9 @@ from tocsin.index.engines.block.format.layout import (
     POP_LAST,
     PUSH,
     ROW_SHIFT,
-    Bools,
-    Float64s,
-    Int32s,
-    Int64s,
 )
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -188,8 +185,8 @@ def _write_lists(
 
 
 @kernel
-def _estimate_branches(branches, kind, start, argument, estimates):  # type: ignore[no-untyped-def]
-    """Fill the `_Estimates` of the ``branches`` (int64, ascending) from those of their arguments.
+def _estimate_branches(branches: Int64s, kind: UInt8s, start: Int64s, argument: Int32s, estimates: _Estimates) -> None:
+    """Fill the `_Estimates` of the ``branches`` (ascending) from those of their arguments.
 
     An AND takes the access set of its cheapest argument. An OR takes the union of its arguments' sets.
     """
@@ -217,12 +214,22 @@ def _estimate_branches(branches, kind, start, argument, estimates):  # type: ign
 
 
 @kernel
-def _write_trees(trees, nodes, estimates, stack, last_tree, code_start, code, access_start, access):  # type: ignore[no-untyped-def]
-    """Write the code and the distinct access predicates of the ORs ``trees`` (int64). Unused access slots stay -1.
+def _write_trees(
+    trees: Int64s,
+    nodes: tuple[UInt8s, Int64s, Int32s, Int32s],
+    estimates: _Estimates,
+    stack: Int64s,
+    last_tree: Int32s,
+    code_start: Int64s,
+    code: Int32s,
+    access_start: Int64s,
+    access: Int32s,
+) -> None:
+    """Write the code and the distinct access predicates of the ORs ``trees``. Unused access slots stay -1.
 
-    ``nodes`` has the form's node arrays and each literal's word. ``stack`` (int64 [3, levels]) holds the open branches,
-    the position of each one's next argument, and whether its access set is part of the tree's. ``last_tree`` (int32
-    [ids]) remembers the tree that last took each access predicate.
+    ``nodes`` has the form's node arrays and each literal's word. ``stack`` [3, levels] holds the open branches,
+    the position of each one's next argument, and whether its access set is part of the tree's. ``last_tree``
+    [ids] remembers the tree that last took each access predicate.
     """
     kind, start, argument, word = nodes
     for tree in trees:

@@ -28,13 +28,9 @@ from tocsin.index.engines.block.format.layout import (
     SUM,
     THRESHOLD,
     TREE,
-    Bools,
-    Float64s,
-    Int32s,
-    Int64s,
-    UInt8s,
 )
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
@@ -170,8 +166,8 @@ def _weights(graph: Graph, nodes: Int64s) -> Float64s:
 
 
 @kernel
-def _score_branches(branches, kind, start, argument, result):  # type: ignore[no-untyped-def]
-    """Fill the `NodeScores` of ANDs, ORs, mode scores and shares. ``branches`` (int64) has each after its arguments."""
+def _score_branches(branches: Int64s, kind: UInt8s, start: Int64s, argument: Int32s, result: NodeScores) -> None:
+    """Fill the `NodeScores` of ANDs, ORs, mode scores and shares. ``branches`` has each after its arguments."""
     scores, uniform, fixed, _, bound, possible, words, depth = result
     for node in branches:
         is_mode = kind[node] >= MODE_SCORE
@@ -198,7 +194,16 @@ def _score_branches(branches, kind, start, argument, result):  # type: ignore[no
 
 
 @kernel
-def _plan_scores(start, conjunct, has_weights, kind, scores, scoring, bound, lengths):  # type: ignore[no-untyped-def]
+def _plan_scores(
+    start: Int64s,
+    conjunct: Int32s,
+    has_weights: Bools,
+    kind: UInt8s,
+    scores: NodeScores,
+    scoring: UInt8s,
+    bound: Int64s,
+    lengths: Int64s,
+) -> None:
     """Fill each clause's ``scoring``, ``bound`` and program length, which start as zeros."""
     for clause in range(len(scoring)):
         leaves, words = np.int64(0), np.int64(0)
@@ -214,7 +219,14 @@ def _plan_scores(start, conjunct, has_weights, kind, scores, scoring, bound, len
 
 
 @kernel
-def _write_scores(start, conjunct, nodes, scores, stack, programs):  # type: ignore[no-untyped-def]
+def _write_scores(
+    start: Int64s,
+    conjunct: Int32s,
+    nodes: tuple[UInt8s, Int64s, Int32s, Int32s],
+    scores: NodeScores,
+    stack: Int64s,
+    programs: ScorePrograms,
+) -> None:
     """Write the planned `ScorePrograms`. ``nodes`` has the form's node arrays and each literal's word."""
     code, kind = programs.code, nodes[0]
     for clause in range(len(programs.scoring)):
@@ -237,8 +249,16 @@ def _write_scores(start, conjunct, nodes, scores, stack, programs):  # type: ign
 
 
 @inlined
-def _write_tree(root, nodes, scores, stack, code, names_leaf, to):  # type: ignore[no-untyped-def]
-    """Write a node that is no literal from ``to`` on, and return the end. ``stack`` is int64 [2, depth + 1]."""
+def _write_tree(
+    root: Int,
+    nodes: tuple[UInt8s, Int64s, Int32s, Int32s],
+    scores: NodeScores,
+    stack: Int64s,
+    code: Int32s,
+    names_leaf: Bools,
+    to: Int,
+) -> Int:
+    """Write a node that is no literal from ``to`` on, and return the end. ``stack`` is [2, depth + 1]."""
     kind, start, argument, word = nodes
     node, top = root, -1
     while True:

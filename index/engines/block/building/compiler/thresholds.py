@@ -18,13 +18,13 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.contract.arrays import Bools, Float64s, Int64s
 from tocsin.index.contract.form import ALWAYS, AND, CONSTANT, NOT, OR, SHARE, THRESHOLD, Form
 from tocsin.index.contract.form_operations import insert_integers, number_nodes
 from tocsin.index.engines.block.building.compiler.necessary_sets import MAX_EXACT, find_necessary_sets
 from tocsin.index.engines.block.building.compiler.scores import NodeScores
 from tocsin.index.engines.block.building.predicates.graph import Graph
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.validation.thresholds import threshold_fraction
 from tocsin.schemas.values import SCORE_SCALE
@@ -178,8 +178,8 @@ class _Draft:
 
 
 @kernel
-def _estimate_tests(kind, start, argument, frequency):  # type: ignore[no-untyped-def]
-    """Estimate the ``frequency`` (float64 [nodes]) of an AND by its rarest argument, and of an OR by their sum."""
+def _estimate_tests(kind: UInt8s, start: Int64s, argument: Int32s, frequency: Float64s) -> None:
+    """Estimate the ``frequency`` [nodes] of an AND by its rarest argument, and of an OR by their sum."""
     for node in range(len(kind)):
         if kind[node] == AND or kind[node] == OR:
             frequency[node] = frequency[argument[start[node]]]

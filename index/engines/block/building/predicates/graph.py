@@ -5,10 +5,10 @@ from __future__ import annotations
 import numpy as np
 
 from tocsin.index.contract.form import ALWAYS, KINDS, NOT, UNION, WEIGHTED, Form
-from tocsin.index.engines.block.format.layout import Bools, Int32s, Int64s
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.numbers import NumberPairs
 from tocsin.index.primitives.columns.slices import slice_indices
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
 from tocsin.schemas.values import MAX_EXACT_INTEGER
 
@@ -100,8 +100,8 @@ class Graph:
 
 
 @kernel
-def _count_uses(kind, start, argument, uses, is_nested):  # type: ignore[no-untyped-def]
-    """Pass the ``uses`` (float64 [nodes]) of each node on to its arguments. A union does not use its ranges' masks."""
+def _count_uses(kind: UInt8s, start: Int64s, argument: Int32s, uses: Float64s, is_nested: Bools) -> None:
+    """Pass the ``uses`` [nodes] of each node on to its arguments. A union does not use its ranges' masks."""
     for node in range(len(kind) - 1, -1, -1):
         if kind[node] > UNION:
             for i in range(start[node], start[node + 1]):

@@ -25,10 +25,11 @@ from tocsin.index.engines.block.building.predicates.range_bounds import Ranges
 from tocsin.index.engines.block.building.predicates.range_buckets import find_buckets
 from tocsin.index.engines.block.building.predicates.terms import Terms
 from tocsin.index.engines.block.building.predicates.value_tests import Needles, sort_patterns
-from tocsin.index.engines.block.format.layout import MATCH_ALL, ROW_LIMIT, UNION, Bools, Int32s, Int64s
+from tocsin.index.engines.block.format.layout import MATCH_ALL, ROW_LIMIT, UNION
 from tocsin.index.engines.block.format.too_large import too_large
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import Dictionary
+from tocsin.index.primitives.jit.annotations import Bools, Int32s, Int64s
 
 NO_ROW = -1
 

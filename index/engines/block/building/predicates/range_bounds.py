@@ -15,8 +15,9 @@ import numpy as np
 from tocsin.index.contract.arrays import Arrays
 from tocsin.index.contract.form import OPEN_HIGH, OPEN_LOW, RANGE
 from tocsin.index.engines.block.building.predicates.graph import NO_NODES, Graph
-from tocsin.index.engines.block.format.layout import RANGE_SKIP, Bools, Int32s, Int64s
+from tocsin.index.engines.block.format.layout import RANGE_SKIP
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Bools, Int32s, Int64s
 
 _TEXT = ord("s")
 

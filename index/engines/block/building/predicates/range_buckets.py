@@ -10,7 +10,7 @@ from __future__ import annotations
 import numpy as np
 
 from tocsin.index.engines.block.building.predicates.range_bounds import Ranges
-from tocsin.index.engines.block.format.layout import Bools, Int64s
+from tocsin.index.primitives.jit.annotations import Bools, Int64s
 
 MIN_RANGES = 64
 """An attribute gets buckets if it has at least this many rarely used ranges."""

@@ -15,11 +15,11 @@ from tocsin.index.engines.block.building.predicates.graph import Graph
 from tocsin.index.engines.block.building.predicates.range_bounds import Ranges
 from tocsin.index.engines.block.building.predicates.terms import Terms
 from tocsin.index.engines.block.building.predicates.value_tests import Needles
-from tocsin.index.engines.block.format.layout import Float64s, Int32s, Int64s
 from tocsin.index.events.event_block import TIME_ATTRIBUTE
 from tocsin.index.events.observed.selectivity import AttributeSelectivity, Selectivity
 from tocsin.index.events.observed.statistics import KEY_LIMIT, EventStatistics
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Float64s, Int32s, Int64s
 
 PRESENT = 0.9
 """The prior for ``exists``: events usually have the attributes that subscriptions ask for."""

@@ -8,11 +8,11 @@ import numpy as np
 
 from tocsin.index.contract.form import IN, OUTSIDE, RECORD
 from tocsin.index.engines.block.building.predicates.graph import Graph
-from tocsin.index.engines.block.format.layout import Float64s, Int32s, Int64s
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import Dictionary
 from tocsin.index.primitives.columns.value_rows import value_rows
+from tocsin.index.primitives.jit.annotations import Float64s, Int32s, Int64s
 
 
 class Terms(NamedTuple):

@@ -11,8 +11,9 @@ from tocsin.index.contract.form import CONTAINS, PATTERN
 from tocsin.index.contract.needles import FOLDED_MARK
 from tocsin.index.engines.block.building.predicates.graph import NO_NODES, Graph
 from tocsin.index.engines.block.building.predicates.range_bounds import texts_of
-from tocsin.index.engines.block.format.layout import NEEDLE_ARRAYS, Float64s, Int32s, Int64s
+from tocsin.index.engines.block.format.layout import NEEDLE_ARRAYS
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Float64s, Int32s, Int64s
 from tocsin.index.primitives.text.needle_table import NeedleTable
 
 

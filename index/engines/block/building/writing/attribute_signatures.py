@@ -13,7 +13,8 @@ import numpy as np
 from tocsin.index.engines.block.building.compiler.conjunctions import Clauses
 from tocsin.index.engines.block.building.compiler.scores import NodeScores, ScorePrograms
 from tocsin.index.engines.block.building.predicates.graph import Graph
-from tocsin.index.engines.block.format.layout import SIGNATURE_BITS, SUM, Float64s, Int32s, UInt16s
+from tocsin.index.engines.block.format.layout import SIGNATURE_BITS, SUM
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int32s, Int64s, UInt16s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -45,10 +46,17 @@ class AttributeSignatures(NamedTuple):
 
 
 @kernel
-def _fill_signatures(start, conjunct, programs, leaves, sums, result):  # type: ignore[no-untyped-def]
+def _fill_signatures(
+    start: Int64s,
+    conjunct: Int32s,
+    programs: ScorePrograms,
+    leaves: tuple[Bools, Int64s, Int32s],
+    sums: Int64s,
+    result: AttributeSignatures,
+) -> None:
     """Fill an `AttributeSignatures`. The leaves of a `SUM` are among its conjuncts, and a tree's are in its program.
 
-    ``leaves`` has whether each node scores, its bound and its attribute. ``sums`` (int64 [attributes]) starts and ends
+    ``leaves`` has whether each node scores, its bound and its attribute. ``sums`` [attributes] starts and ends
     zeroed.
     """
     scores, bound, attribute = leaves

@@ -27,12 +27,13 @@ from tocsin.index.engines.block.building.predicates.value_tests import Needles
 from tocsin.index.engines.block.building.writing.attribute_signatures import AttributeSignatures
 from tocsin.index.engines.block.building.writing.deduplicate import deduplicate_clauses
 from tocsin.index.engines.block.building.writing.postings import build_postings
-from tocsin.index.engines.block.format.layout import Float64s, Int32s, Int64s, Sizes, UInt8s
+from tocsin.index.engines.block.format.layout import Sizes
 from tocsin.index.engines.block.translation.side_indexes.lookup import side_arrays
 from tocsin.index.events.observed.statistics import EventStatistics
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
 from tocsin.index.primitives.columns.terms import bytes_value
+from tocsin.index.primitives.jit.annotations import Float64s, Int32s, Int64s, UInt8s
 from tocsin.schemas.expression import RecordLeaf
 
 _decode_leaf = msgspec.msgpack.Decoder(RecordLeaf).decode
@@ -136,7 +137,7 @@ def _eager_index(graph: Graph, rows: PredicateTable, posted: Int32s) -> Arrays:
         sources = int(members.max(initial=sources))
     ranges = is_early[rows.first_range :].nonzero()[0]
     axes = sum(len(arrays[f"{kind}_attribute"]) for kind in ("number", "text", "member"))
-    term_start, by_term = _grouped(terms, lists, sources)
+    term_start, by_term = _grouped(terms, lists, sources)  # type: ignore[arg-type]
     ladder_start, by_ladder = _grouped(arrays["range_ladder"][ranges], ranges, axes)
     return {
         "term_in_start": term_start,

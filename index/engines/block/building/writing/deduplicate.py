@@ -13,9 +13,9 @@ import numpy as np
 
 from tocsin.index.contract.form import Form
 from tocsin.index.engines.block.building.compiler.conjunctions import Clauses
-from tocsin.index.engines.block.format.layout import Int32s, Int64s
 from tocsin.index.engines.block.matching.sorting.match_sort import insertion_sort
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _INSERTION_LIMIT = 48
@@ -79,8 +79,8 @@ def _first_equal(form: Form) -> Int32s:
 
 
 @kernel
-def _sort_short(start, key):  # type: ignore[no-untyped-def]
-    """Insertion-sort the ``key`` (int64) of each short clause; ``start`` is int64 [clauses + 1]."""
+def _sort_short(start: Int64s, key: Int64s) -> None:
+    """Insertion-sort the ``key`` of each short clause; ``start`` is [clauses + 1]."""
     for clause in range(len(start) - 1):
         literals = start[clause + 1] - start[clause]
         if literals <= _INSERTION_LIMIT:
@@ -88,10 +88,10 @@ def _sort_short(start, key):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _find(row_start, priority, start, key, slots, first):  # type: ignore[no-untyped-def]
-    """Find the first equal row of each row with a linear-probing table, writing ``first`` (int32 [rows]).
+def _find(row_start: Int64s, priority: Int64s, start: Int64s, key: Int64s, slots: Int32s, first: Int32s) -> None:
+    """Find the first equal row of each row with a linear-probing table, writing ``first`` [rows].
 
-    ``slots`` is int32, all -1, with a power-of-two size. It gets at most half full, so every probe sequence ends.
+    ``slots`` is all -1, with a power-of-two size. It gets at most half full, so every probe sequence ends.
     """
     mask = np.uint64(len(slots) - 1)
     for row in range(len(first)):
@@ -106,7 +106,7 @@ def _find(row_start, priority, start, key, slots, first):  # type: ignore[no-unt
 
 
 @inlined
-def _hash(row_start, priority, start, key, row):  # type: ignore[no-untyped-def]
+def _hash(row_start: Int64s, priority: Int64s, start: Int64s, key: Int64s, row: Int) -> np.uint64:
     result = np.uint64(priority[row]) * np.uint64(_MIX)
     for i in range(start[row_start[row]], start[row_start[row + 1]]):
         result = (result ^ (result >> np.uint64(29)) ^ np.uint64(key[i])) * np.uint64(_MIX)
@@ -114,7 +114,7 @@ def _hash(row_start, priority, start, key, row):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _is_equal(row_start, priority, start, key, row, other):  # type: ignore[no-untyped-def]
+def _is_equal(row_start: Int64s, priority: Int64s, start: Int64s, key: Int64s, row: Int, other: Int) -> Bool:
     own, others = row_start[row], row_start[other]
     clauses = row_start[row + 1] - own
     equal = priority[row] == priority[other] and row_start[other + 1] - others == clauses

@@ -7,6 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.engines.block.building.compiler.conjunctions import Programs
+from tocsin.index.engines.block.building.compiler.programs import PartTable
 from tocsin.index.engines.block.building.compiler.scores import NodeScores
 from tocsin.index.engines.block.format.layout import (
     GENERAL,
@@ -22,11 +23,8 @@ from tocsin.index.engines.block.format.layout import (
     TAIL_SHIFT,
     UNIT,
     WORDS_LIMIT,
-    Bools,
-    Float64s,
-    Int32s,
-    Int64s,
 )
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 
@@ -154,12 +152,12 @@ def _number_clauses(clause: Int64s, selected: Int64s) -> tuple[Int32s, Int64s]:
 
 
 @inlined
-def _positive(part, parts):  # type: ignore[no-untyped-def]
+def _positive(part: Int, parts: PartTable) -> Bool:
     return not parts.code[parts.code_start[part]] & NEGATED
 
 
 @inlined
-def _is_next(i, late, posting, first, programs, shapes):  # type: ignore[no-untyped-def]
+def _is_next(i: Int, late: Bool, posting: Int, first: Int, programs: Programs, shapes: Shapes) -> Bool:
     """Return whether part ``i`` belongs to this pass. The ``late`` pass has the ranges whose bucket is p or q."""
     row = programs.parts.row[programs.part[i]]
     covered = row > MATCH_ALL and row in (first, shapes.second[posting])
@@ -167,10 +165,10 @@ def _is_next(i, late, posting, first, programs, shapes):  # type: ignore[no-unty
 
 
 @kernel
-def size_postings(copies, programs, can_score_row, unit, shapes):  # type: ignore[no-untyped-def]
+def size_postings(copies: Copies, programs: Programs, can_score_row: Bools, unit: Bools, shapes: Shapes) -> None:
     """Fill `Shapes` with each posting's head, length and implied part: the sizing pass before `fill_words`.
 
-    ``unit`` (bool [leaves]) flags leaves whose weights are all 1. If a part occurs twice, only the first is implied.
+    ``unit`` [leaves] flags leaves whose weights are all 1. If a part occurs twice, only the first is implied.
     """
     for posting in range(len(copies.clause)):
         clause_id = copies.clause[posting]
@@ -192,7 +190,7 @@ def size_postings(copies, programs, can_score_row, unit, shapes):  # type: ignor
 
 
 @inlined
-def _implied(posting, clause_id, programs, shapes):  # type: ignore[no-untyped-def]
+def _implied(posting: Int, clause_id: Int, programs: Programs, shapes: Shapes) -> Int:
     """Return the part that is equivalent to a posting's secondary predicate, or -1."""
     parts = programs.parts
     if shapes.second[posting] != MATCH_ALL:
@@ -204,7 +202,7 @@ def _implied(posting, clause_id, programs, shapes):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _words(posting, clause_id, programs, shapes):  # type: ignore[no-untyped-def]
+def _words(posting: Int, clause_id: Int, programs: Programs, shapes: Shapes) -> Int:
     """Return the number of words in a posting's parts."""
     words, code_start = np.int64(0), programs.parts.code_start
     for i in range(programs.part_start[clause_id], programs.part_start[clause_id + 1]):
@@ -214,7 +212,9 @@ def _words(posting, clause_id, programs, shapes):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _count_weights(posting, clause_id, programs, can_score_row, unit, shapes):  # type: ignore[no-untyped-def]
+def _count_weights(
+    posting: Int, clause_id: Int, programs: Programs, can_score_row: Bools, unit: Bools, shapes: Shapes
+) -> tuple[Int, Int, Bool]:
     """Return a simple posting's number of tail weights, its number of scoring literals, and whether all weigh 1.
 
     The tail always includes weights for p and q, whether or not they can score.
@@ -239,21 +239,30 @@ def _count_weights(posting, clause_id, programs, can_score_row, unit, shapes):  
 
 
 @inlined
-def _can_score(row, can_score_row):  # type: ignore[no-untyped-def]
+def _can_score(row: Int, can_score_row: Bools) -> Bool:
     return row < len(can_score_row) and can_score_row[row]
 
 
 @inlined
-def _is_unit(leaf, unit):  # type: ignore[no-untyped-def]
+def _is_unit(leaf: Int, unit: Bools) -> Bool:
     return leaf >= 0 and unit[leaf]
 
 
 @kernel
-def fill_words(copies, programs, shapes, number, lazy, codes, zero, words):  # type: ignore[no-untyped-def]
-    """Write the match programs and tails of all postings to ``words`` (int32).
+def fill_words(
+    copies: Copies,
+    programs: Programs,
+    shapes: Shapes,
+    number: Int32s,
+    lazy: Bools,
+    codes: Int32s,
+    zero: Int,
+    words: Int32s,
+) -> None:
+    """Write the match programs and tails of all postings to ``words``.
 
-    Ranges whose bucket is p or q are tested last, because few candidates fail them. ``number`` is int32 [postings],
-    ``lazy`` bool [predicates] and ``codes`` int32 [leaves].
+    Ranges whose bucket is p or q are tested last, because few candidates fail them. ``number`` is [postings],
+    ``lazy`` [predicates] and ``codes`` [leaves].
     """
     to = np.int64(0)
     for posting in range(len(copies.clause)):
@@ -272,7 +281,9 @@ def fill_words(copies, programs, shapes, number, lazy, codes, zero, words):  # t
 
 
 @inlined
-def _write_parts(posting, clause_id, first, programs, shapes, words, to):  # type: ignore[no-untyped-def]
+def _write_parts(
+    posting: Int, clause_id: Int, first: Int, programs: Programs, shapes: Shapes, words: Int32s, to: Int
+) -> Int:
     """Write the code of a posting's parts from offset ``to`` on; return the end offset."""
     parts = programs.parts
     for late in (False, True):
@@ -285,7 +296,7 @@ def _write_parts(posting, clause_id, first, programs, shapes, words, to):  # typ
 
 
 @inlined
-def _write_earlier(clause_id, pos, programs, lazy, words, to):  # type: ignore[no-untyped-def]
+def _write_earlier(clause_id: Int, pos: Int, programs: Programs, lazy: Bools, words: Int32s, to: Int) -> Int:
     """Append the negations of the clause's earlier access predicates, making its copies disjoint; return the end."""
     begin = programs.access_start[clause_id]
     for i in range(begin, begin + max(pos, 0)):
@@ -296,7 +307,17 @@ def _write_earlier(clause_id, pos, programs, lazy, words, to):  # type: ignore[n
 
 
 @inlined
-def _write_weights(posting, clause_id, first, programs, shapes, codes, zero, words, to):  # type: ignore[no-untyped-def]
+def _write_weights(
+    posting: Int,
+    clause_id: Int,
+    first: Int,
+    programs: Programs,
+    shapes: Shapes,
+    codes: Int32s,
+    zero: Int,
+    words: Int32s,
+    to: Int,
+) -> None:
     """Write a `LINEAR` tail: the weights of p and q, then those of the positive parts in program order."""
     implied = shapes.implied[posting]
     words[to] = _code(programs.access_leaf[clause_id], codes, zero)
@@ -310,5 +331,5 @@ def _write_weights(posting, clause_id, first, programs, shapes, codes, zero, wor
 
 
 @inlined
-def _code(leaf, codes, zero):  # type: ignore[no-untyped-def]
+def _code(leaf: Int, codes: Int32s, zero: Int) -> Int:
     return codes[leaf] if leaf >= 0 else zero

@@ -22,10 +22,11 @@ from tocsin.index.engines.block.building.writing.posting_words import (
     encode_postings,
 )
 from tocsin.index.engines.block.building.writing.secondary_predicates import choose_secondary
-from tocsin.index.engines.block.format.layout import MATCH_ALL, Float64s, Int32s, Int64s, UInt16s
+from tocsin.index.engines.block.format.layout import MATCH_ALL
 from tocsin.index.engines.block.format.too_large import too_large
 from tocsin.index.engines.block.matching.scores.bound_slack import MAX_BOUNDED_LEAVES
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.primitives.jit.annotations import Float64s, Int32s, Int64s, UInt16s
 
 TIER_SHARES = (0.01, 0.05, 0.2)
 """The cumulative fractions of postings, by descending bound and weighted by subscription count, at which tiers end."""

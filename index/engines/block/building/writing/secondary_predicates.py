@@ -5,7 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from tocsin.index.engines.block.building.compiler.conjunctions import Programs
-from tocsin.index.engines.block.format.layout import MATCH_ALL, Int32s, Int64s
+from tocsin.index.engines.block.format.layout import MATCH_ALL
+from tocsin.index.primitives.jit.annotations import Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 RAREST, COMMONEST = 1e-6, 0.99
@@ -39,8 +40,8 @@ def choose_secondary(programs: Programs, clause: Int64s, first: Int32s, rows: in
 
 
 @inlined
-def _slot(keys, key):  # type: ignore[no-untyped-def]
-    """Return a key's slot in the linear-probing table ``keys`` (int64). It is never full, so probing ends."""
+def _slot(keys: Int64s, key: Int) -> np.uint64:
+    """Return a key's slot in the linear-probing table ``keys``. It is never full, so probing ends."""
     mask = np.uint64(len(keys) - 1)
     slot = ((np.uint64(key) * np.uint64(0x9E3779B97F4A7C15)) >> np.uint64(20)) & mask
     while keys[slot] != -1 and keys[slot] != key:
@@ -49,8 +50,17 @@ def _slot(keys, key):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _count(clause, first, part_start, part, row, rows, keys, counts):  # type: ignore[no-untyped-def]
-    """Count the postings per candidate pair (p, q) in the hash table ``keys`` (int64) and ``counts`` (int32)."""
+def _count(
+    clause: Int64s,
+    first: Int32s,
+    part_start: Int64s,
+    part: Int32s,
+    row: Int32s,
+    rows: Int,
+    keys: Int64s,
+    counts: Int32s,
+) -> None:
+    """Count the postings per candidate pair (p, q) in the hash table ``keys`` and ``counts``."""
     for posting in range(len(clause)):
         for i in range(part_start[clause[posting]], part_start[clause[posting] + 1]):
             q = row[part[i]]
@@ -62,8 +72,19 @@ def _count(clause, first, part_start, part, row, rows, keys, counts):  # type: i
 
 
 @kernel
-def _choose(clause, first, part_start, part, row, information, rows, keys, counts, second):  # type: ignore[no-untyped-def]
-    """Write each posting's candidate with the highest gain to ``second`` (int32 [postings])."""
+def _choose(
+    clause: Int64s,
+    first: Int32s,
+    part_start: Int64s,
+    part: Int32s,
+    row: Int32s,
+    information: Float64s,
+    rows: Int,
+    keys: Int64s,
+    counts: Int32s,
+    second: Int32s,
+) -> None:
+    """Write each posting's candidate with the highest gain to ``second`` [postings]."""
     for posting in range(len(clause)):
         best = -1.0
         for i in range(part_start[clause[posting]], part_start[clause[posting] + 1]):

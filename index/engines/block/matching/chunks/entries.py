@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import Bools, Float64s, Int32s, Int64s
 from tocsin.index.engines.block.matching.sorting.index_sort import sort_by_key
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.format.layout import PostingArrays
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 
 
 @bundle
@@ -38,8 +42,8 @@ class EventTerms(NamedTuple):
 
 
 @kernel
-def list_range_values(translated, events):  # type: ignore[no-untyped-def]
-    """List the values that the chunk's ``events`` (int64) have on axes, by branchless appends; return their number.
+def list_range_values(translated: TranslatedBlock, events: Int64s) -> Int:
+    """List the values that the chunk's ``events`` have on axes, by branchless appends; return their number.
 
     ``sort_key`` gets ``axis << 32 | cell``, ``sort_event`` the event's place in the chunk, and ``sort_order`` the
     indices that sort the keys. A value can be on both a numeric or text axis and a term axis.
@@ -60,8 +64,10 @@ def list_range_values(translated, events):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def list_known_terms(translated, events, postings, always_sort, known):  # type: ignore[no-untyped-def]
-    """Fill the `EventTerms` ``known`` for the chunk's ``events`` (int64), if they fit. Return the number of terms.
+def list_known_terms(
+    translated: TranslatedBlock, events: Int64s, postings: PostingArrays, always_sort: Bool, known: EventTerms
+) -> Int:
+    """Fill the `EventTerms` ``known`` for the chunk's ``events``, if they fit. Return the number of terms.
 
     An event's terms are sorted stably if it has several values for an attribute or if ``always_sort`` is set.
     """
@@ -87,8 +93,8 @@ def list_known_terms(translated, events, postings, always_sort, known):  # type:
 
 
 @kernel
-def fill_weights(event_count, entries, row_attribute, weight):  # type: ignore[no-untyped-def]
-    """Fill ``weight`` (float64 [attributes, 64 W]) with each event's weight, or NaN if it has several values.
+def fill_weights(event_count: Int, entries: EventTerms, row_attribute: Int32s, weight: Float64s) -> None:
+    """Fill ``weight`` [attributes, 64 W] with each event's weight, or NaN if it has several values.
 
     Elements for attributes that an event lacks keep stale values. They never count, since no literal on them is true.
     """
@@ -101,7 +107,7 @@ def fill_weights(event_count, entries, row_attribute, weight):  # type: ignore[n
 
 
 @inlined
-def sums_with_previous(i, begin, term, row_attribute, sums):  # type: ignore[no-untyped-def]
+def sums_with_previous(i: Int, begin: Int, term: Int32s, row_attribute: Int32s, sums: UInt8s) -> Bool:
     """Return whether one leaf can add the weight of entry ``i`` to that of the event's previous entry.
 
     A single-value leaf does so only if both are the same term, which an event may give as both 1 and 1.0.

@@ -10,6 +10,8 @@ bitset. It avoids cache misses on masks that are zero.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
 from tocsin.index.engines.block.format.layout import INTERVAL, LAST, LAZY, NEGATED, ROW_SHIFT
@@ -17,7 +19,11 @@ from tocsin.index.engines.block.format.posting_offsets import PREFETCH_WORDS, de
 from tocsin.index.engines.block.simd.bits import lowest_bit
 from tocsin.index.engines.block.simd.lanes import load, splat, store
 from tocsin.index.engines.block.simd.prefetch import prefetch
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, UInt16s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.buffers import Buffers
 
 BITSET_BITS = 2**14
 """The largest bitset: 2 KiB, so that the bitsets of 512 events fit in the L2 cache."""
@@ -45,18 +51,18 @@ LONG_GROUP = 32
 
 
 @inlined
-def reset_bitsets(bitsets, events, word):  # type: ignore[no-untyped-def]
-    """Fill the first ``events`` rows of ``bitsets`` (uint64 [64 W + 1, words]) with ``word``: 0 or -1 (all bits)."""
+def reset_bitsets(bitsets: UInt64s, events: Int, word: Int) -> None:
+    """Fill the first ``events`` rows of ``bitsets`` [64 W + 1, words] with ``word``: 0 or -1 (all bits)."""
     for event in range(events):
         for pos in range(0, bitsets.shape[1], len(_LINE)):
             store(splat(_LINE, word), bitsets, (event, pos))
 
 
 @kernel
-def fill_bitsets(bitsets, masks, touched, n):  # type: ignore[no-untyped-def]
+def fill_bitsets(bitsets: UInt64s, masks: UInt64s, touched: Int32s, n: Int) -> None:
     """Transpose the masks of predicate 0 and ``touched[:n]`` into per-event bitsets, one set bit at a time.
 
-    ``bitsets`` is uint64 [64 W + 1, words], ``masks`` uint64 [predicates, W] and ``touched`` int32. The touched
+    ``bitsets`` is [64 W + 1, words], ``masks`` [predicates, W]. The touched
     predicates include the eager ranges, so literals on those can be answered from the bitset too.
     """
     word_mask = np.int64(bitsets.shape[1] - BITSET_PADDING - 1)
@@ -67,13 +73,13 @@ def fill_bitsets(bitsets, masks, touched, n):  # type: ignore[no-untyped-def]
         for word in range(masks.shape[1]):
             bits = masks[row, word]
             while bits != np.uint64(0):
-                bitsets[64 * word + lowest_bit(bits), pos] |= bit  # type: ignore[no-untyped-call]
+                bitsets[64 * word + lowest_bit(bits), pos] |= bit
                 bits &= bits - np.uint64(1)
 
 
 @kernel
-def fill_chunk_bitset(bitset, touched, n):  # type: ignore[no-untyped-def]
-    """Reset ``bitset`` (uint64 [words]) to contain predicate 0 and ``touched[:n]`` (int32)."""
+def fill_chunk_bitset(bitset: UInt64s, touched: Int32s, n: Int) -> None:
+    """Reset ``bitset`` [words] to contain predicate 0 and ``touched[:n]``."""
     word_mask = np.int64(len(bitset) - BITSET_PADDING - 1)
     for pos in range(len(bitset)):
         bitset[pos] = 0
@@ -83,7 +89,7 @@ def fill_chunk_bitset(bitset, touched, n):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def union_bitsets(n, posting_count, buffers):  # type: ignore[no-untyped-def]
+def union_bitsets(n: Int, posting_count: Int, buffers: Buffers) -> Bool:
     """OR the bitsets of the ``n`` selected events into the last bitset, if worthwhile; return whether it did.
 
     A posting that the union rejects is rejected for all these events. ``posting_count`` postings are to be tested.
@@ -101,16 +107,18 @@ def union_bitsets(n, posting_count, buffers):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def next_candidate(posting, stop, word, heads, words, bitset):  # type: ignore[no-untyped-def]
+def next_candidate(
+    posting: Int, stop: Int, word: Int, heads: UInt16s, words: Int32s, bitset: UInt64s
+) -> tuple[Int, Int]:
     """Skip postings that a bitset rejects; return the next posting, or ``stop``, and its word offset.
 
     A posting is rejected if its program starts with an OR of eager positive literals and the bitset has none of them.
-    Most postings end here. ``heads`` is uint16 [postings], ``words`` int32 and ``bitset`` uint64 [words]. This kernel
+    Most postings end here. ``heads`` is [postings] and ``bitset`` [words]. This kernel
     is not inlined, because register pressure in its callers would spill its few variables.
     """
     word_mask = np.int64(len(bitset) - BITSET_PADDING - 1)
     while posting < stop:
-        prefetch(words, word + PREFETCH_WORDS)  # type: ignore[no-untyped-call]
+        prefetch(words, word + PREFETCH_WORDS)
         _, k, end, next_word = decode_head(np.int64(heads[posting]), words, word)
         if k == end:
             break

@@ -21,14 +21,12 @@ from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import (
     MATCH_ALL,
     EndpointArrays,
-    Float64s,
-    Int32s,
-    Int64s,
     PostingArrays,
     PredicateArrays,
     PredicateOffsets,
 )
 from tocsin.index.engines.block.matching.chunks.translated_block import EVENTS, TERMS, TranslatedBlock
+from tocsin.index.primitives.jit.annotations import Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 _SAMPLE = 8192
@@ -241,8 +239,8 @@ def _hit_probability(share: Float64s, size: int) -> Float64s:
 
 
 @kernel
-def count_rows(term_counts, translated, count):  # type: ignore[no-untyped-def]
-    """Add ``term_counts`` (int64 [block terms]) to ``count`` (int64 [predicates]) at each predicate a term sets."""
+def count_rows(term_counts: Int64s, translated: TranslatedBlock, count: Int64s) -> None:
+    """Add ``term_counts`` [block terms] to ``count`` [predicates] at each predicate a term sets."""
     for term in range(len(term_counts)):
         count[translated.term_row[term]] += term_counts[term]
         count[translated.exists_row[term]] += term_counts[term]
@@ -251,8 +249,8 @@ def count_rows(term_counts, translated, count):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def fill_keys(translated, sort_attribute, key):  # type: ignore[no-untyped-def]
-    """Fill ``key`` (int64 [events]) with the cell and term of each event's first value of an attribute, or -1."""
+def fill_keys(translated: TranslatedBlock, sort_attribute: Int, key: Int64s) -> None:
+    """Fill ``key`` [events] with the cell and term of each event's first value of an attribute, or -1."""
     for event in range(len(key)):
         key[event] = -1
         for entry in range(translated.offsets[event], translated.offsets[event + 1]):

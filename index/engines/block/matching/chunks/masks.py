@@ -8,14 +8,18 @@ whole matrix is zero between chunks, and all segments and widths can share its m
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import MATCH_ALL, RANGE_SKIP, UNION, Bools, Int32s, UInt64s
+from tocsin.index.engines.block.format.layout import MATCH_ALL, RANGE_SKIP, UNION, PredicateArrays
 from tocsin.index.engines.block.matching.chunks.range_tables import RangeTables, range_rows, range_word
 from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Int, Int32s, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 
 MAX_CELL = 2**31 - 2
 """An upper bound on cell numbers."""
@@ -57,10 +61,12 @@ class Chunk(NamedTuple):
 
 
 @kernel
-def scatter(events, translated, masks, row_epoch, epoch, touched):  # type: ignore[no-untyped-def]
-    """Scatter the chunk's ``events`` (int64) into the masks; return the number of touched predicates, excluding 0.
+def scatter(
+    events: Int64s, translated: TranslatedBlock, masks: UInt64s, row_epoch: Int32s, epoch: Int, touched: Int32s
+) -> Int:
+    """Scatter the chunk's ``events`` into the masks; return the number of touched predicates, excluding 0.
 
-    ``masks`` is uint64 [predicates, W]; ``row_epoch`` and ``touched`` are int32 [predicates].
+    ``masks`` is [predicates, W]; ``row_epoch`` and ``touched`` are [predicates].
     """
     n = 0
     for pos in range(len(events)):
@@ -76,7 +82,9 @@ def scatter(events, translated, masks, row_epoch, epoch, touched):  # type: igno
 
 
 @kernel
-def _set_bit(row, word, bit, masks, row_epoch, epoch, touched, n):  # type: ignore[no-untyped-def]
+def _set_bit(
+    row: Int, word: Int, bit: np.uint64, masks: UInt64s, row_epoch: Int32s, epoch: Int, touched: Int32s, n: Int
+) -> Int:
     if row > 0:
         if row_epoch[row] != epoch:
             row_epoch[row] = epoch
@@ -87,22 +95,10 @@ def _set_bit(row, word, bit, masks, row_epoch, epoch, touched, n):  # type: igno
 
 
 @kernel
-def clear(context, n):  # type: ignore[no-untyped-def]
-    """End a chunk by zeroing the masks of predicate 0, of its ``n`` touched predicates and of the lazy ones."""
-    masks, touched, lazy = context.chunk.masks, context.buffers.touched, context.chunk.lazy
-    masks[MATCH_ALL, :] = 0
-    for i in range(n):
-        masks[touched[i], :] = 0
-    for i in range(lazy[0]):
-        masks[lazy[i + 1], :] = 0
-    lazy[0] = 0
-
-
-@kernel
-def derive_eager_lists(touched, n, chunk, rows):  # type: ignore[no-untyped-def]
+def derive_eager_lists(touched: Int32s, n: Int, chunk: Chunk, rows: PredicateArrays) -> Int:
     """OR each touched term's mask into the eager ``in`` predicates that list it, and each range's into its unions.
 
-    Append those predicates to ``touched[:n]`` (int32 [predicates]) and return its new length.
+    Append those predicates to ``touched[:n]`` [predicates] and return its new length.
     """
     end = n
     for i in range(n):
@@ -121,10 +117,10 @@ def derive_eager_lists(touched, n, chunk, rows):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def derive_eager_ranges(touched, n, chunk, rows):  # type: ignore[no-untyped-def]
+def derive_eager_ranges(touched: Int32s, n: Int, chunk: Chunk, rows: PredicateArrays) -> Int:
     """Derive the eager range and outside predicates that can contain a value of the chunk.
 
-    Append the non-empty ones to ``touched[:n]`` (int32 [predicates]) and return its new length.
+    Append the non-empty ones to ``touched[:n]`` [predicates] and return its new length.
     """
     outside = chunk.first_outside - chunk.first_range
     for axis in chunk.cells.occupied[1 : 1 + chunk.cells.occupied[0]]:
@@ -140,7 +136,7 @@ def derive_eager_ranges(touched, n, chunk, rows):  # type: ignore[no-untyped-def
 
 
 @kernel
-def _derive_axis(touched, n, chunk, rows, axis, j, stop):  # type: ignore[no-untyped-def]
+def _derive_axis(touched: Int32s, n: Int, chunk: Chunk, rows: PredicateArrays, axis: Int, j: Int, stop: Int) -> Int:
     """Derive the ranges ``ladder_range[j:stop]`` that contain a cell of the chunk: a sweep with a skip index.
 
     Ranges are sorted by their first cell. Those that start after the previous occupied cell and not after the current
@@ -168,7 +164,7 @@ def _derive_axis(touched, n, chunk, rows, axis, j, stop):  # type: ignore[no-unt
 
 
 @kernel
-def _derive_range(touched, n, chunk, rows, i):  # type: ignore[no-untyped-def]
+def _derive_range(touched: Int32s, n: Int, chunk: Chunk, rows: PredicateArrays, i: Int) -> Int:
     row = chunk.first_range + i
     if _compute(row, chunk, rows):
         touched[n] = row
@@ -177,7 +173,7 @@ def _derive_range(touched, n, chunk, rows, i):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def derive(row, chunk, rows):  # type: ignore[no-untyped-def]
+def derive(row: Int, chunk: Chunk, rows: PredicateArrays) -> None:
     """Compute the mask of a lazy predicate that is not valid in this epoch, and list it for `clear`."""
     if _compute(row, chunk, rows):
         chunk.lazy[0] += 1
@@ -185,7 +181,7 @@ def derive(row, chunk, rows):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _compute(row, chunk, rows):  # type: ignore[no-untyped-def]
+def _compute(row: Int, chunk: Chunk, rows: PredicateArrays) -> Bool:
     """Compute the mask of an ``in``, range or outside predicate for this epoch; return whether it is nonzero."""
     masks = chunk.masks
     chunk.row_epoch[row] = chunk.epoch[0]
@@ -215,7 +211,7 @@ def _compute(row, chunk, rows):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _derive_outside(row, start, stop, chunk, rows, axis):  # type: ignore[no-untyped-def]
+def _derive_outside(row: Int, start: Int, stop: Int, chunk: Chunk, rows: PredicateArrays, axis: Int) -> None:
     """OR the gaps between the listed cells, or look up each occupied cell in the list, whichever is less work."""
     if chunk.cells.size[axis] < stop - start:
         _look_up(row, rows.outside_rank, start, stop, 0, False, chunk, axis)
@@ -228,7 +224,7 @@ def _derive_outside(row, start, stop, chunk, rows, axis):  # type: ignore[no-unt
 
 
 @kernel
-def _derive_union(row, edges, start, stop, chunk, axis):  # type: ignore[no-untyped-def]
+def _derive_union(row: Int, edges: Int32s, start: Int, stop: Int, chunk: Chunk, axis: Int) -> None:
     """OR in the mask of each occupied cell that has an odd number of the ``edges[start:stop]`` at or below it."""
     cells, passed = chunk.cells, start
     for i in range(cells.size[axis]):
@@ -239,10 +235,10 @@ def _derive_union(row, edges, start, stop, chunk, axis):  # type: ignore[no-unty
 
 
 @kernel
-def _look_up(row, terms, start, stop, base, wanted, chunk, axis):  # type: ignore[no-untyped-def]
+def _look_up(row: Int, terms: Int32s, start: Int, stop: Int, base: Int, wanted: Bool, chunk: Chunk, axis: Int) -> None:
     """OR in the mask of each occupied cell c for which ``(c - base in terms[start:stop]) == wanted``.
 
-    ``terms`` is int32 and ascending; it is searched by binary search.
+    ``terms`` is ascending; it is searched by binary search.
     """
     cells = chunk.cells
     for i in range(cells.size[axis]):
@@ -254,7 +250,7 @@ def _look_up(row, terms, start, stop, base, wanted, chunk, axis):  # type: ignor
 
 
 @kernel
-def _or_cells(row, cell, last, chunk, axis):  # type: ignore[no-untyped-def]
+def _or_cells(row: Int, cell: Int, last: Int, chunk: Chunk, axis: Int) -> None:
     """OR the events in the cells ``cell`` to ``last``, inclusive, into a predicate's mask."""
     cells = chunk.cells
     a, b = range_rows(cell, last, axis, cells)

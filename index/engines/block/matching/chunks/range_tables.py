@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import Int32s, Int64s, UInt64s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 LOOKUP_SLOTS = 4
@@ -90,17 +90,17 @@ class RangeTables(NamedTuple):
 
 
 @kernel
-def fill_range_tables(position, event, order, tables, needed):  # type: ignore[no-untyped-def]
+def fill_range_tables(position: Int64s, event: Int32s, order: Int32s, tables: RangeTables, needed: Int64s) -> Bool:
     """Build the tables of a chunk if they have enough space, and return whether they have.
 
     Parameters
     ----------
     position, event
-        int64, int32: ``axis << 32 | cell`` and the event of each value that falls on an axis.
+        ``axis << 32 | cell`` and the event of each value that falls on an axis.
     order
-        int32 [values]: the indices that sort ``position``.
+        [values]: the indices that sort ``position``.
     needed
-        int64: gets the last three arguments of `RangeTables.allocate` with which the tables fit.
+        Gets the last three arguments of `RangeTables.allocate` with which the tables fit.
     """
     _count_cells(position, event, order, tables)
     axes, cells, rows = tables.occupied[1 : 1 + tables.occupied[0]], np.int64(0), np.int64(0)
@@ -126,7 +126,7 @@ def fill_range_tables(position, event, order, tables, needed):  # type: ignore[n
 
 
 @kernel
-def _count_cells(position, event, order, tables):  # type: ignore[no-untyped-def]
+def _count_cells(position: Int64s, event: Int32s, order: Int32s, tables: RangeTables) -> None:
     """List the occupied axes in place of the last chunk's, count their distinct cells, and flag multi-valued ones."""
     occupied, seen, before = tables.occupied, tables.seen, np.int64(-1)
     for axis in occupied[1 : 1 + occupied[0]]:
@@ -145,7 +145,7 @@ def _count_cells(position, event, order, tables):  # type: ignore[no-untyped-def
 
 
 @kernel
-def _fill_cells(position, event, order, tables):  # type: ignore[no-untyped-def]
+def _fill_cells(position: Int64s, event: Int32s, order: Int32s, tables: RangeTables) -> None:
     """Write the cells and their own masks to tables that are laid out and cleared."""
     pos, before = np.int64(-1), np.int64(-1)
     for i in order:
@@ -157,16 +157,16 @@ def _fill_cells(position, event, order, tables):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _fill_prefixes(begin, n, masks):  # type: ignore[no-untyped-def]
-    """Build a prefix-OR table over the ``n`` rows of ``masks`` (uint64 [rows, W]) from ``begin`` on."""
+def _fill_prefixes(begin: Int, n: Int, masks: UInt64s) -> None:
+    """Build a prefix-OR table over the ``n`` rows of ``masks`` [rows, W] from ``begin`` on."""
     for i in range(n):
         for x in range(masks.shape[1]):
             masks[begin + n + i + 1, x] = masks[begin + n + i, x] | masks[begin + i, x]
 
 
 @kernel
-def _fill_levels(level, n, masks):  # type: ignore[no-untyped-def]
-    """Build a sparse table over the ``n`` rows of ``masks`` (uint64 [rows, W]) from ``level`` on."""
+def _fill_levels(level: Int, n: Int, masks: UInt64s) -> None:
+    """Build a sparse table over the ``n`` rows of ``masks`` [rows, W] from ``level`` on."""
     width = 1
     while 2 * width <= n:
         for i in range(n):
@@ -177,7 +177,7 @@ def _fill_levels(level, n, masks):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _fill_lookup(axis, tables):  # type: ignore[no-untyped-def]
+def _fill_lookup(axis: Int, tables: RangeTables) -> None:
     """Build the direct-address table that maps the high bits of a cell to a position among the occupied cells."""
     n, start, cell, shift, pos = tables.size[axis], tables.first[axis], tables.cell, 0, 0
     while cell[start + n - 1] >> shift >= LOOKUP_SLOTS * n:
@@ -190,7 +190,7 @@ def _fill_lookup(axis, tables):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def range_rows(cell, last, axis, cells):  # type: ignore[no-untyped-def]
+def range_rows(cell: Int, last: Int, axis: Int, cells: RangeTables) -> tuple[Int, Int]:
     """Return the two table rows that `range_word` combines for the cells ``cell`` to ``last``; (-1, -1) if empty."""
     low = _find_cell(cell, axis, cells)
     high = _find_cell(last + 1, axis, cells)
@@ -206,20 +206,20 @@ def range_rows(cell, last, axis, cells):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def is_inside(event, low, high, axis, cells):  # type: ignore[no-untyped-def]
+def is_inside(event: Int, low: Int, high: Int, axis: Int, cells: RangeTables) -> Bool:
     """Return whether an event's cell is in ``low`` to ``high``. The axis must not be multi-valued."""
     cell = cells.event_cell[cells.row[axis], event]
     return low <= cell and cell <= high
 
 
 @inlined
-def range_word(a, b, x, multi_valued, masks):  # type: ignore[no-untyped-def]
+def range_word(low_row: Int, high_row: Int, x: Int, multi_valued: np.uint64, masks: UInt64s) -> np.uint64:
     """Return word ``x`` of a range's mask, branchlessly: the OR of two runs or the XOR of two prefixes."""
-    return masks[a, x] ^ (masks[b, x] & ~(masks[a, x] & multi_valued))
+    return masks[low_row, x] ^ (masks[high_row, x] & ~(masks[low_row, x] & multi_valued))
 
 
 @inlined
-def _find_cell(cell, axis, cells):  # type: ignore[no-untyped-def]
+def _find_cell(cell: Int, axis: Int, cells: RangeTables) -> Int:
     """Return the position of the first occupied cell not below ``cell``: a table lookup, then a linear scan."""
     slot, n, first = cell >> cells.shift[axis], cells.size[axis], cells.first[axis]
     if slot >= LOOKUP_SLOTS * n:

@@ -5,18 +5,22 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from tocsin.index.contract.arrays import load_group, read_only
 from tocsin.index.contract.engine import Parts
-from tocsin.index.engines.block.format.layout import EndpointArrays, Int32s
+from tocsin.index.engines.block.format.layout import EndpointArrays
 from tocsin.index.engines.block.simd.prefetch import prefetch
 from tocsin.index.primitives.columns.byte_rows import compare
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.columns.terms import Dictionary, DictionaryArrays, find_key, home_slot
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 
 _LOOKUP_BATCH = 32
 """Terms are looked up in batches of this size, to overlap the three dependent cache misses of each lookup."""
@@ -80,14 +84,14 @@ def _inverse(attributes: Int32s, first: int, size: int) -> Int32s:
 
 
 @inlined
-def has_lookups(tables, attribute):  # type: ignore[no-untyped-def]
+def has_lookups(tables: TermTables, attribute: Int) -> Bool:
     """Return whether `look_up_terms` can find anything for the values of an attribute."""
     axis = max(tables.number_axis[attribute], tables.text_axis[attribute], tables.term_axis[attribute])
     return axis >= 0 or tables.longest[attribute] > 0 or tables.exists_row[attribute] > 0
 
 
 @kernel
-def look_up_terms(tables, translated, first, stop):  # type: ignore[no-untyped-def]
+def look_up_terms(tables: TermTables, translated: TranslatedBlock, first: Int, stop: Int) -> None:
     """Fill in the predicates and cells of the terms ``first`` to ``stop`` of a translated block, from their keys."""
     attribute, keys, offsets, axis, cell = (
         translated.attribute,
@@ -116,19 +120,19 @@ def look_up_terms(tables, translated, first, stop):  # type: ignore[no-untyped-d
 
 
 @kernel
-def _fill_longest(terms, longest):  # type: ignore[no-untyped-def]
+def _fill_longest(terms: DictionaryArrays, longest: Int32s) -> None:
     for term in range(len(terms.tags)):
         longest[terms.tags[term]] = max(longest[terms.tags[term]], terms.offsets[term + 1] - terms.offsets[term])
 
 
 @kernel
-def _find_rows(terms, attribute, keys, offsets, term_row):  # type: ignore[no-untyped-def]
+def _find_rows(terms: DictionaryArrays, attribute: Int32s, keys: UInt8s, offsets: Int64s, term_row: Int32s) -> None:
     """Write each term's predicate id, or 0, to ``term_row``, probing the hash table in batches with prefetching."""
     for first in range(0, len(attribute), _LOOKUP_BATCH):
         stop = min(first + _LOOKUP_BATCH, len(attribute))
         for term in range(first, stop):  # ``term_row`` temporarily holds the hash slot
             term_row[term] = home_slot(terms, attribute[term], keys, offsets[term], offsets[term + 1])
-            prefetch(terms.slots, term_row[term])  # type: ignore[no-untyped-call]
+            prefetch(terms.slots, term_row[term])
         _prefetch_keys(terms, term_row[first:stop])
         for term in range(first, stop):
             slot = np.int64(term_row[term])
@@ -136,16 +140,16 @@ def _find_rows(terms, attribute, keys, offsets, term_row):  # type: ignore[no-un
 
 
 @inlined
-def _prefetch_keys(terms, slots):  # type: ignore[no-untyped-def]
-    """Prefetch the keys in the given hash slots (int32). For an empty slot, key 0 is prefetched."""
+def _prefetch_keys(terms: DictionaryArrays, slots: Int32s) -> None:
+    """Prefetch the keys in the given hash slots. For an empty slot, key 0 is prefetched."""
     for i in range(len(slots)):
         key = max(terms.slots[slots[i]], 0)
-        prefetch(terms.tags, key)  # type: ignore[no-untyped-call]
-        prefetch(terms.data, terms.offsets[key])  # type: ignore[no-untyped-call]
+        prefetch(terms.tags, key)
+        prefetch(terms.data, terms.offsets[key])
 
 
 @inlined
-def read_content(keys, start):  # type: ignore[no-untyped-def]
+def read_content(keys: UInt8s, start: Int) -> Int:
     """Return the 64 bits of the number at ``keys[start]``."""
     content = np.int64(0)
     for byte in range(8):
@@ -154,7 +158,7 @@ def read_content(keys, start):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def read_number(keys, start):  # type: ignore[no-untyped-def]
+def read_number(keys: UInt8s, start: Int) -> tuple[float, Int]:
     """Decode the number at ``keys[start]`` into the pair of `tocsin.index.primitives.columns.numbers.NumberPairs`."""
     content = read_content(keys, start)
     if keys[start] == _DOUBLE:
@@ -165,7 +169,7 @@ def read_number(keys, start):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _locate_number(endpoints, axis, double, remainder):  # type: ignore[no-untyped-def]
+def _locate_number(endpoints: EndpointArrays, axis: Int, double: float, remainder: Int) -> Int:
     """Return a number's cell on a numeric axis. The remainder orders integers that round to the same double."""
     doubles, remainders = endpoints.number_double, endpoints.number_remainder
     first, stop = endpoints.number_start[axis], endpoints.number_start[axis + 1]
@@ -176,7 +180,7 @@ def _locate_number(endpoints, axis, double, remainder):  # type: ignore[no-untyp
 
 
 @inlined
-def _locate_text(endpoints, axis, data, start, stop):  # type: ignore[no-untyped-def]
+def _locate_text(endpoints: EndpointArrays, axis: Int, data: UInt8s, start: Int, stop: Int) -> Int:
     """Return the cell of the UTF-8 string ``data[start:stop]`` on a text axis, by binary search."""
     text_axis, offsets = axis - len(endpoints.number_attribute), endpoints.text_offsets
     first = endpoints.text_start[text_axis]

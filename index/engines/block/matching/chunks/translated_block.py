@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import Bools, Float64s, Int32s, Int64s, UInt8s
 from tocsin.index.engines.block.matching.sorting.index_sort import RADIX
 from tocsin.index.primitives.columns.memory_budget import charge
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Float64s, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined
 from tocsin.index.primitives.jit.prepared import prepared
 
@@ -171,7 +171,7 @@ def _allocate(kind: int, capacity: int) -> dict[str, Any]:
 
 
 @inlined
-def reserve(translated, kind, more):  # type: ignore[no-untyped-def]
+def reserve(translated: TranslatedBlock, kind: Int, more: Int) -> Bool:
     """Return whether ``more`` things of a kind fit besides those in use. If not, record the need."""
     needed = translated.size[kind] + more
     if needed > translated.capacity[kind]:

@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
+from tocsin.index.engines.block.matching.chunks.buffers import SCORED, WRITTEN
 from tocsin.index.engines.block.matching.collect.hit_order import collect_hits
 from tocsin.index.engines.block.matching.collect.results import Part
+from tocsin.index.engines.block.matching.evaluation.context import MatchContext
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import HitBuffer, Hits, SingleMatches
 from tocsin.index.engines.block.matching.sorting.match_sort import MatchPartitioner, sort_matches
-from tocsin.index.engines.block.matching.traversal.buffers import SCORED, WRITTEN
-from tocsin.index.engines.block.matching.traversal.context import MatchContext
-from tocsin.index.engines.block.matching.traversal.hits import (
-    HitBuffer,
-    HitCounts,
-    Hits,
-    SingleMatches,
-    expand_hits,
-    make_all_dense,
-    sum_ordinals,
-)
+from tocsin.index.engines.block.matching.traversal.hits import HitCounts, expand_hits, make_all_dense, sum_ordinals
 from tocsin.index.engines.block.matching.traversal.steps import Width, score_buffer
+from tocsin.index.primitives.jit.annotations import Int
 
 MIN_SHARED_EVENTS, MIN_SHARE = 1, 1 / 200
 """Sorting the hits pays if the matched subscriptions average this many events, plus this share of the chunk's."""
@@ -107,7 +101,7 @@ class Collector:
         if self._hits.ref is self._buffer.ref or self.needed > len(self._hits.ref):
             self._hits = self._hits.grow(self._size, max(self.needed, self._expected))
 
-    def _add_singles(self, singles: SingleMatches, count: int) -> None:
+    def _add_singles(self, singles: SingleMatches, count: Int) -> None:
         if count:
             if self._partitioner is None:
                 self._partitioner = MatchPartitioner(0, self._events)

@@ -5,14 +5,19 @@ Single events and small blocks need this. `collector` takes less time per match,
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import Int32s, Int64s
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import Hits, SingleMatches
 from tocsin.index.engines.block.matching.sorting.index_sort import RADIX, sort_by_key
 from tocsin.index.engines.block.matching.traversal.hits import expand_hits, make_all_dense
+from tocsin.index.engines.block.simd.lanes import Lanes
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 MAX_MATCHES = 4096
 """The largest number of matches that is sorted here."""
@@ -33,7 +38,18 @@ class SortSpace(NamedTuple):
 
 
 @kernel
-def sort_hits(lanes, context, hits, size, singles, count, space, begin, subscription, score):  # type: ignore[no-untyped-def]
+def sort_hits(
+    lanes: Lanes,
+    context: MatchContext,
+    hits: Hits,
+    size: Int,
+    singles: SingleMatches,
+    count: Int,
+    space: SortSpace,
+    begin: Int64s,
+    subscription: Int32s,
+    score: Int64s,
+) -> Int:
     """Write ``size`` scored hits and ``count`` single matches to the arrays of a `Matches`; return its length."""
     begin[0] = 0
     make_all_dense(lanes, hits, size, context.buffers.selections)
@@ -42,7 +58,9 @@ def sort_hits(lanes, context, hits, size, singles, count, space, begin, subscrip
 
 
 @kernel
-def _sort_singles(singles, count, space, begin, subscription, score):  # type: ignore[no-untyped-def]
+def _sort_singles(
+    singles: SingleMatches, count: Int, space: SortSpace, begin: Int64s, subscription: Int32s, score: Int64s
+) -> Int:
     """Sort by event and ordinal, keep the highest score of each subscription, and then sort each event by score."""
     key, order = space.key, space.order
     for i in range(count):

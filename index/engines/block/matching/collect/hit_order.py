@@ -11,12 +11,12 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.contract.matches import Matches
-from tocsin.index.engines.block.format.layout import Int64s
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import Hits
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists, is_deleted, list_bounds
 from tocsin.index.engines.block.matching.sorting.match_sort import score_bits
-from tocsin.index.engines.block.matching.traversal.hits import Hits
 from tocsin.index.engines.block.simd import allocation
 from tocsin.index.engines.block.simd.bits import clear_lowest_bit, lowest_bit
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 _HIT = (1 << 32) - 1
@@ -60,7 +60,7 @@ def _sort_hits(hits: Hits, size: int, lists: OrdinalLists, ordinals: int) -> _So
     return _SortedHits(key, score)
 
 
-def _stable_order(numbers: Int64s, bits: int) -> Int64s:
+def _stable_order(numbers: Int64s, bits: Int) -> Int64s:
     """Return a stable ``argsort``. Sorting numbers packed with their indices is several times faster, if they fit."""
     index_bits = len(numbers).bit_length()
     if bits + index_bits > 63:
@@ -71,7 +71,7 @@ def _stable_order(numbers: Int64s, bits: int) -> Int64s:
 
 
 @kernel
-def _expand_lists(refs, size, lists, key):  # type: ignore[no-untyped-def]
+def _expand_lists(refs: Int32s, size: Int, lists: OrdinalLists, key: Int64s) -> Int:
     """Write a key of `_SortedHits` for each live subscription of ``refs[:size]``; return their number."""
     n = np.int64(0)
     for i in range(size):
@@ -86,7 +86,7 @@ def _expand_lists(refs, size, lists, key):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _fill_bitmaps(masks, word, key, tile, bitmaps):  # type: ignore[no-untyped-def]
+def _fill_bitmaps(masks: UInt64s, word: Int, key: Int64s, tile: UInt64s, bitmaps: UInt64s) -> None:
     """Give the 64 events of one ``word`` of the masks a row of ``bitmaps`` each, with a bit for each sorted ``key``."""
     for column in range(bitmaps.shape[1]):
         union = np.uint64(0)
@@ -105,7 +105,7 @@ def _fill_bitmaps(masks, word, key, tile, bitmaps):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _swap_blocks(tile, size, low):  # type: ignore[no-untyped-def]
+def _swap_blocks(tile: UInt64s, size: Int, low: np.uint64) -> None:
     """Do one stage of a 64 x 64 bit transpose: swap the blocks of this ``size`` that lie beside the diagonal."""
     for first in range(0, 64, 2 * size):
         for i in range(first, first + size):
@@ -115,11 +115,19 @@ def _swap_blocks(tile, size, low):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _write_matches(ordered, bitmaps, first, last_event, begin, ordinal, score):  # type: ignore[no-untyped-def]
+def _write_matches(
+    ordered: _SortedHits,
+    bitmaps: UInt64s,
+    first: Int,
+    last_event: Int32s,
+    begin: Int64s,
+    ordinal: Int32s,
+    score: Int64s,
+) -> None:
     """Continue the arrays of a `Matches` with up to 64 events from ``first`` on.
 
     An event keeps its first match of a subscription with several clauses, which has the highest score. ``last_event``
-    (int32 [subscriptions]) has the last event that each has matched, plus 1.
+    [subscriptions] has the last event that each has matched, plus 1.
     """
     n = np.uint64(begin[first])  # Numba tests every signed index for a negative value, which slows this loop
     keys, scores = ordered.key, ordered.score
@@ -127,8 +135,8 @@ def _write_matches(ordered, bitmaps, first, last_event, begin, ordinal, score): 
         for column in range(bitmaps.shape[1]):
             bits = bitmaps[event - first, column]
             while bits != np.uint64(0):
-                place = np.uint64(64 * column + lowest_bit(bits))  # type: ignore[no-untyped-call]
-                bits = clear_lowest_bit(bits)  # type: ignore[no-untyped-call]
+                place = np.uint64(64 * column + lowest_bit(bits))
+                bits = clear_lowest_bit(bits)
                 ref = keys[place] >> 32
                 if ref & 1:
                     if last_event[ref >> 1] > event:

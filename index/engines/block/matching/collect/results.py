@@ -14,6 +14,7 @@ from tocsin.index.contract.matches import Matches
 from tocsin.index.engines.block.matching.chunks.event_order import EventOrder
 from tocsin.index.engines.block.simd import allocation
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 
@@ -52,11 +53,10 @@ def write_matches(parts: Sequence[Part], order: EventOrder) -> Matches:
 
 
 @kernel
-def copy_rows(begin, ordinals, scores, positions, subscription, score_out):  # type: ignore[no-untyped-def]
-    """Copy each event's range ``begin[i]`` to ``begin[i + 1]`` of the inputs to offset ``positions[i]``.
-
-    ``ordinals`` and the output ``subscription`` are int32. All other arrays are int64.
-    """
+def copy_rows(
+    begin: Int64s, ordinals: Int32s, scores: Int64s, positions: Int64s, subscription: Int32s, score_out: Int64s
+) -> None:
+    """Copy each event's range ``begin[i]`` to ``begin[i + 1]`` of the inputs to offset ``positions[i]``."""
     for i in range(len(positions)):
         shift = positions[i] - begin[i]
         for k in range(begin[i], begin[i + 1]):

@@ -2,20 +2,35 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.matching.collect.few import sort_hits
-from tocsin.index.engines.block.matching.traversal.buffers import SCORED, WRITTEN
-from tocsin.index.engines.block.matching.traversal.heaps import MAX_HEAP_SIZE, sort_heap, truncate
+from tocsin.index.engines.block.matching.chunks.buffers import SCORED, WRITTEN
+from tocsin.index.engines.block.matching.collect.few import SortSpace, sort_hits
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import Hits, SingleMatches
+from tocsin.index.engines.block.matching.traversal.heaps import MAX_HEAP_SIZE, TopKHeaps, sort_heap, truncate
 from tocsin.index.engines.block.matching.traversal.ranked_heaps import cut_ranked
-from tocsin.index.engines.block.matching.traversal.steps import MANY_IN_HEAPS
+from tocsin.index.engines.block.matching.traversal.steps import MANY_IN_HEAPS, Width
 from tocsin.index.primitives.jit.addresses import DONE
+from tocsin.index.primitives.jit.annotations import Int
 from tocsin.index.primitives.jit.kernel import kernel
-from tocsin.index.search.query import FIRST, IS_RANKED, STOP
+from tocsin.index.search.query import FIRST, IS_RANKED, STOP, Query, SegmentMatches
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 
 @kernel
-def write_hits(width, context, hits, singles, space, query, found):  # type: ignore[no-untyped-def]
+def write_hits(
+    width: Width,
+    context: MatchContext,
+    hits: Hits,
+    singles: SingleMatches,
+    space: SortSpace,
+    query: Query,
+    found: SegmentMatches,
+) -> Int:
     """Sort the scored hits and single matches of a chunk that has few."""
     progress, begin = context.buffers.progress, found.begin[: query.state[STOP] - query.state[FIRST] + 1]
     sort_hits(
@@ -34,7 +49,7 @@ def write_hits(width, context, hits, singles, space, query, found):  # type: ign
 
 
 @kernel
-def write_heaps(heaps, query, found, few):  # type: ignore[no-untyped-def]
+def write_heaps(heaps: TopKHeaps, query: Query, found: SegmentMatches, few: Int) -> Int:
     """Sort each event's best matches, unless unordered buffers without a ranking hold more than ``few`` in all."""
     events, unordered = heaps.events[0], 0
     for event in range(events):

@@ -1,13 +1,19 @@
-"""Kernels that select the groups a chunk reaches: those for which ``masks[p] & masks[q]`` is nonzero."""
+"""Kernels that select the groups a chunk reaches: those for which ``masks[access] & masks[secondary]`` is nonzero."""
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import MATCH_ALL
-from tocsin.index.engines.block.simd.lanes import any_bit, load
+from tocsin.index.engines.block.format.layout import MATCH_ALL, PostingArrays
+from tocsin.index.engines.block.simd.lanes import Lanes, any_bit, load
 from tocsin.index.engines.block.simd.prefetch import prefetch
+from tocsin.index.primitives.jit.annotations import Int, Int32s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 _FAR, _NEAR, _NEXT = 24, 12, 4
 """Prefetch distances, in touched predicates, for group offsets, secondary predicates and their masks."""
@@ -17,7 +23,7 @@ _GROUPS_AHEAD = 8
 
 
 @kernel
-def select_groups(lanes, context, n):  # type: ignore[no-untyped-def]
+def select_groups(lanes: Lanes, context: MatchContext, n: Int) -> Int:
     """Select the reached groups of all tiers, given ``n`` touched predicates; return their number.
 
     The groups and their access predicates are written to ``buffers.group_ids`` and ``buffers.group_rows``.
@@ -30,18 +36,18 @@ def select_groups(lanes, context, n):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def select_tier_groups(lanes, context, n, tier, signature, end):  # type: ignore[no-untyped-def]
+def select_tier_groups(lanes: Lanes, context: MatchContext, n: Int, tier: Int, signature: np.uint16, end: Int) -> Int:
     """Append the groups of a tier that competitive events reach, from index ``end`` on; return the new end.
 
     Tier 0 includes the shared groups. ``buffers.competitive[0]`` masks the events for groups that share a bit with
-    ``signature`` (uint16). ``buffers.competitive[1]``, a subset, masks the events for all other groups.
+    ``signature``. ``buffers.competitive[1]``, a subset, masks the events for all other groups.
     """
     end = _select_posted(lanes, context, n, tier, signature, np.int64(end))
     return _select_shared(context, n, end) if tier == 0 else end
 
 
 @kernel
-def _select_posted(lanes, context, n, tier, signature, end):  # type: ignore[no-untyped-def]
+def _select_posted(lanes: Lanes, context: MatchContext, n: Int, tier: Int, signature: np.uint16, end: Int) -> Int:
     """Append the reached groups under predicate 0 and the touched predicates, by mask intersection without branches."""
     postings, masks, buffers = context.postings, context.chunk.masks, context.buffers
     touched, competitive, group_ids, group_rows = (
@@ -64,7 +70,7 @@ def _select_posted(lanes, context, n, tier, signature, end):  # type: ignore[no-
             continue
         for group in range(low, high):
             second = group_second[group]
-            prefetch(masks, group_second[min(group + _GROUPS_AHEAD, high - 1)])  # type: ignore[no-untyped-call]
+            prefetch(masks, group_second[min(group + _GROUPS_AHEAD, high - 1)])
             # Branchless append: about half of the groups are reached.
             group_ids[end], group_rows[end] = group, row
             here = without_slack if signature != 0 and group_signature[group] & signature == 0 else reaching
@@ -73,31 +79,33 @@ def _select_posted(lanes, context, n, tier, signature, end):  # type: ignore[no-
 
 
 @inlined
-def _touched_at(i, n, touched):  # type: ignore[no-untyped-def]
+def _touched_at(i: Int, n: Int, touched: Int32s) -> Int:
     """Return the ``i``-th touched predicate, clamped to the last one."""
     return np.int64(touched[min(i, n - 1)]) if n else np.int64(MATCH_ALL)
 
 
 @inlined
-def _prefetch_rows(i, n, first, touched, signature, masks, postings):  # type: ignore[no-untyped-def]
+def _prefetch_rows(
+    i: Int, n: Int, first: Int, touched: Int32s, signature: np.uint16, masks: UInt64s, postings: PostingArrays
+) -> None:
     """Run a three-stage prefetch pipeline for the touched predicates after the ``i``-th."""
     far, near, next_ = (
         _touched_at(i + _FAR, n, touched),
         _touched_at(i + _NEAR, n, touched),
         _touched_at(i + _NEXT, n, touched),
     )
-    prefetch(postings.group_start, first + far)  # type: ignore[no-untyped-call]
-    prefetch(masks, far)  # type: ignore[no-untyped-call]
-    prefetch(postings.group_second, postings.group_start[first + near])  # type: ignore[no-untyped-call]
+    prefetch(postings.group_start, first + far)
+    prefetch(masks, far)
+    prefetch(postings.group_second, postings.group_start[first + near])
     if signature != 0:
-        prefetch(postings.group_marks, postings.group_start[first + near])  # type: ignore[no-untyped-call]
+        prefetch(postings.group_marks, postings.group_start[first + near])
     begin, stop = postings.group_start[first + next_], postings.group_start[first + next_ + 1]
     for group in range(begin, min(stop, begin + _GROUPS_AHEAD)):
-        prefetch(masks, postings.group_second[group])  # type: ignore[no-untyped-call]
+        prefetch(masks, postings.group_second[group])
 
 
 @kernel
-def _select_shared(context, n, end):  # type: ignore[no-untyped-def]
+def _select_shared(context: MatchContext, n: Int, end: Int) -> Int:
     """Append each shared group once if its access set contains predicate 0 or a touched predicate."""
     postings, epoch, buffers = context.postings, context.chunk.epoch[0], context.buffers
     touched, visited, group_ids, group_rows = buffers.touched, buffers.visited, buffers.group_ids, buffers.group_rows

@@ -5,18 +5,24 @@ An interpreter starts its program again after each stop. With one predicate per 
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
 from tocsin.index.engines.block.format.layout import ADD, INTERVAL, LAZY, PUSH, ROW_SHIFT
 from tocsin.index.engines.block.matching.chunks.masks import derive
+from tocsin.index.primitives.jit.annotations import Int
 from tocsin.index.primitives.jit.kernel import kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 SHORT_PROGRAM = 64
 """A match program of up to this many words derives one predicate at a time."""
 
 
 @kernel
-def derive_for_match(row, first, stop, context):  # type: ignore[no-untyped-def]
+def derive_for_match(row: Int, first: Int, stop: Int, context: MatchContext) -> None:
     """Derive a predicate of the match program ``words[first:stop]``, and those up to twice as far from its start.
 
     The program may fail early, so the work stays in proportion to the part that has run.
@@ -36,7 +42,7 @@ def derive_for_match(row, first, stop, context):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def derive_for_score(k, stop, context):  # type: ignore[no-untyped-def]
+def derive_for_score(k: Int, stop: Int, context: MatchContext) -> None:
     """Derive all predicates of the tree ``score_program[k:stop]``, which always runs to its end."""
     program, chunk = context.scores.score_program, context.chunk
     while k < stop:

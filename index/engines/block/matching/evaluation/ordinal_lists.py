@@ -8,14 +8,17 @@ posting among those with the same bound. All refs of a list have the same flag, 
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.engines.block.format.layout import Int32s, Int64s, UInt64s
 from tocsin.index.engines.block.simd.bits import pack_bits
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.format.layout import PostingArrays
 
 _MULTIPLIER = 2654435769
 """An odd number near 2**32 divided by the golden ratio, as in Fibonacci hashing."""
@@ -51,7 +54,7 @@ class OrdinalLists(NamedTuple):
 
 
 @inlined
-def is_deleted(ref, ordinal_lists):  # type: ignore[no-untyped-def]
+def is_deleted(ref: Int, ordinal_lists: OrdinalLists) -> Bool:
     """Return whether the subscription of a non-negative ref is deleted."""
     return len(ordinal_lists.deleted) > 0 and ordinal_lists.deleted[ref >> 7] >> np.uint64(ref >> 1 & 63) & np.uint64(
         1
@@ -59,7 +62,7 @@ def is_deleted(ref, ordinal_lists):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def first_ref(ref, postings):  # type: ignore[no-untyped-def]
+def first_ref(ref: Int, postings: PostingArrays) -> Int:
     """Return the ref itself, or the first ref of the list that it points to."""
     if ref >= 0:
         return np.int64(ref)
@@ -67,20 +70,20 @@ def first_ref(ref, postings):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def may_be_live(ref, ordinal_lists):  # type: ignore[no-untyped-def]
+def may_be_live(ref: Int, ordinal_lists: OrdinalLists) -> Bool:
     """Return False for a single deleted subscription. The members of a list are checked when they are written."""
     return len(ordinal_lists.deleted) == 0 or ref < 0 or not is_deleted(ref, ordinal_lists)
 
 
 @inlined
-def list_bounds(ref, start):  # type: ignore[no-untyped-def]
-    """Return the start and end of the list that a negative ref points to. ``start`` is int64 [lists + 1]."""
+def list_bounds(ref: Int, start: Int64s) -> tuple[Int, Int]:
+    """Return the start and end of the list that a negative ref points to. ``start`` is [lists + 1]."""
     number = -1 - np.int64(ref)
     return start[number], start[number + 1]
 
 
 @inlined
-def count_ordinals(ref, start):  # type: ignore[no-untyped-def]
+def count_ordinals(ref: Int, start: Int64s) -> Int:
     """Return the number of subscriptions that a ref stands for, including deleted members of a list."""
     if ref >= 0:
         return np.int64(1)
@@ -89,6 +92,6 @@ def count_ordinals(ref, start):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def first_slot(ref, slots):  # type: ignore[no-untyped-def]
+def first_slot(ref: Int, slots: Int) -> Int:
     """Return a ref's home slot in a linear-probing table of ``slots`` slots, a power of two (multiplicative hash)."""
     return (np.int64(ref) * _MULTIPLIER >> 9) & (slots - 1)

@@ -2,93 +2,48 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import (
-    INTERVAL,
-    LAST,
-    LAZY,
-    POP_LAST,
-    PUSH,
-    ROW_SHIFT,
-    Int32s,
-    Int64s,
-    UInt8s,
-    UInt64s,
-)
+from tocsin.index.engines.block.format.layout import INTERVAL, LAST, LAZY, POP_LAST, PUSH, ROW_SHIFT
+from tocsin.index.engines.block.matching.chunks.buffers import SELECTION_SIZE, Buffers, GatheredCells
 from tocsin.index.engines.block.matching.chunks.event_bitsets import BITSET_PADDING
-from tocsin.index.engines.block.matching.chunks.range_tables import is_inside, range_rows, range_word
-from tocsin.index.engines.block.matching.evaluation.sparse_events import SELECTION_SIZE, write_mask
-from tocsin.index.engines.block.simd import allocation
+from tocsin.index.engines.block.matching.chunks.range_tables import RangeTables, is_inside, range_rows, range_word
+from tocsin.index.engines.block.matching.evaluation.sparse_events import write_mask
 from tocsin.index.engines.block.simd.compare import in_interval
-from tocsin.index.engines.block.simd.lanes import any_bit, load, splat, store
+from tocsin.index.engines.block.simd.lanes import Lanes, any_bit, load, splat, store
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.masks import Chunk
 
 MATCHED = -1
 REJECTED = -2
-"""The outcomes of a match program. A non-negative outcome is a lazy predicate to derive before running it again."""
+"""The outcomes of a match program that has run to its end; see `must_derive` for the others."""
 
 _UNROLL = 8
 """Cells are gathered in batches of this size. Stale elements past the selection are valid indices, 0 to 64 W."""
 
 
-class GatheredCells(NamedTuple):
-    """The cells of the selected events, stored contiguously for SIMD comparison.
-
-    Attributes
-    ----------
-    group
-        int64 [1]: a counter that identifies the current group.
-    group_of
-        int64 [axes]: the value of that counter when the axis was last gathered.
-    cell
-        int32 [axes, SELECTION_SIZE].
-    """
-
-    group: Int64s
-    group_of: Int64s
-    cell: Int32s
-
-    @classmethod
-    def allocate(cls, axes: int) -> GatheredCells:
-        """Allocate the arrays for ``axes`` axes."""
-        return cls(np.zeros(1, np.int64), np.zeros(axes, np.int64), allocation.zeros((axes, SELECTION_SIZE), np.int32))
-
-
-class Scratch(NamedTuple):
-    """The result and the stack of the match program interpreters.
-
-    Attributes
-    ----------
-    mask
-        uint64 [W]: the matching events.
-    saved
-        uint64 [depth, 2, W]: the mask and the OR accumulator of each enclosing frame.
-    truths
-        uint8 [depth, 2]: the same for the scalar interpreter.
-    resume
-        int64 [depth]: the offset of each frame's POP.
-    """
-
-    mask: UInt64s
-    saved: UInt64s
-    truths: UInt8s
-    resume: Int64s
+@inlined
+def must_derive(outcome: Int) -> Bool:
+    """Return whether a match program has stopped at a lazy predicate, whose id is then the outcome."""
+    return outcome >= 0
 
 
 @inlined
-def _test_literal(event, word, words, k, chunk, buffers):  # type: ignore[no-untyped-def]
+def _test_literal(event: Int, word: Int, words: Int32s, k: Int, chunk: Chunk, buffers: Buffers) -> Bool:
     """Return whether an event satisfies the literal ``word``, which is an inline interval or has a valid mask."""
     row = word >> ROW_SHIFT
     if word & INTERVAL and chunk.cells.multi_valued[words[k]] == np.uint64(0):
         return is_inside(event, words[k + 1], words[k + 2], words[k], chunk.cells) != ((word >> 1) & 1 != 0)
     if word & INTERVAL:
-        a, b = range_rows(words[k + 1], words[k + 2], words[k], chunk.cells)
+        low_row, high_row = range_rows(words[k + 1], words[k + 2], words[k], chunk.cells)
         multi_valued, union = chunk.cells.multi_valued[words[k]], np.uint64(0)
-        if a >= 0:
-            union = range_word(a, b, event >> 6, multi_valued, chunk.cells.masks)
+        if low_row >= 0:
+            union = range_word(low_row, high_row, event >> 6, multi_valued, chunk.cells.masks)
         return np.int64(union >> np.uint64(event & 63) & np.uint64(1)) != (word >> 1) & 1
     check_mask = word & LAZY != 0
     bit = np.uint64(1)
@@ -102,8 +57,8 @@ def _test_literal(event, word, words, k, chunk, buffers):  # type: ignore[no-unt
 
 
 @inlined
-def evaluate_event(event, words, k, stop, chunk, buffers):  # type: ignore[no-untyped-def]
-    """Run the match program ``words[k:stop]`` (int32) for one event, with short-circuit evaluation.
+def evaluate_event(event: Int, words: Int32s, k: Int, stop: Int, chunk: Chunk, buffers: Buffers) -> Int:
+    """Run the match program ``words[k:stop]`` for one event, with short-circuit evaluation.
 
     Return `MATCHED`, `REJECTED`, or the id of a lazy predicate that must be derived first.
     """
@@ -142,8 +97,8 @@ def evaluate_event(event, words, k, stop, chunk, buffers):  # type: ignore[no-un
 
 
 @inlined
-def evaluate_mask(lanes, words, k, stop, n, chunk, buffers):  # type: ignore[no-untyped-def]
-    """Run the match program ``words[k:stop]`` (int32) bit-parallel for the events in ``buffers.candidates``.
+def evaluate_mask(lanes: Lanes, words: Int32s, k: Int, stop: Int, n: Int, chunk: Chunk, buffers: Buffers) -> Int:
+    """Run the match program ``words[k:stop]`` bit-parallel for the events in ``buffers.candidates``.
 
     The matching events go to ``buffers.scratch.mask``, and the return value is as for `evaluate_event`. ``n`` is the
     number of candidates if ``buffers.selected`` lists them all, otherwise any number above `SELECTION_SIZE`.
@@ -178,7 +133,7 @@ def evaluate_mask(lanes, words, k, stop, n, chunk, buffers):  # type: ignore[no-
             mask, union = mask & union, nothing
         elif word == PUSH:
             # An AND inside an OR needs to test only the events for which the OR is still false.
-            store(mask, saved, (depth, 0))
+            store(mask, saved, (depth, 0))  # type: ignore[arg-type]
             store(union, saved, (depth, 1))
             mask, union = mask & ~union, nothing
             resume[depth] = k + 1 + words[k]
@@ -191,25 +146,27 @@ def evaluate_mask(lanes, words, k, stop, n, chunk, buffers):  # type: ignore[no-
             if word != POP_LAST:
                 continue
             mask, union = mask & union, nothing
-        if not any_bit(mask):
+        if not any_bit(mask):  # type: ignore[arg-type]
             if depth == 0:
                 return np.int64(REJECTED)
             k, union = resume[depth - 1], nothing
-    store(mask, buffers.scratch.mask, 0)
+    store(mask, buffers.scratch.mask, 0)  # type: ignore[arg-type]
     return np.int64(MATCHED)
 
 
 @inlined
-def _fill_range_mask(lanes, axis, low, high, chunk, out):  # type: ignore[no-untyped-def]
-    """Write the mask of the cells ``low`` to ``high`` to ``out`` (uint64 [1, W])."""
-    a, b = range_rows(low, high, axis, chunk.cells)
+def _fill_range_mask(lanes: Lanes, axis: Int, low: Int, high: Int, chunk: Chunk, out: UInt64s) -> None:
+    """Write the mask of the cells ``low`` to ``high`` to ``out`` [1, W]."""
+    low_row, high_row = range_rows(low, high, axis, chunk.cells)
     multi_valued = chunk.cells.multi_valued[axis]
     for x in range(len(lanes)):
-        out[0, x] = range_word(a, b, x, multi_valued, chunk.cells.masks) if a >= 0 else np.uint64(0)
+        out[0, x] = range_word(low_row, high_row, x, multi_valued, chunk.cells.masks) if low_row >= 0 else np.uint64(0)
 
 
 @inlined
-def narrow_by_intervals(words, k, stop, n, cells, buffers):  # type: ignore[no-untyped-def]
+def narrow_by_intervals(
+    words: Int32s, k: Int, stop: Int, n: Int, cells: RangeTables, buffers: Buffers
+) -> tuple[Int, Int]:
     """Apply a program's leading intervals to the ``n`` selected events, with one SIMD comparison per interval.
 
     Returns
@@ -223,17 +180,17 @@ def narrow_by_intervals(words, k, stop, n, cells, buffers):  # type: ignore[no-u
         if gathered.group_of[axis] != gathered.group[0]:
             gather_cells(axis, buffers.selected, n, cells, gathered)
         flip = np.int64(0) - ((np.int64(words[k]) >> 1) & 1)
-        remaining &= in_interval(gathered.cell, axis, words[k + 2], words[k + 3]) ^ flip  # type: ignore[no-untyped-call]
+        remaining &= in_interval(gathered.cell, axis, words[k + 2], words[k + 3]) ^ flip
         k += 4
     return k, remaining
 
 
 @inlined
-def gather_cells(axis, selected, n, cells, gathered):  # type: ignore[no-untyped-def]
-    """Gather the cells of the events ``selected[:n]`` (int64) on one axis into ``gathered.cell``."""
+def gather_cells(axis: Int, selected: Int64s, n: Int, cells: RangeTables, gathered: GatheredCells) -> None:
+    """Gather the cells of the events ``selected[:n]`` on one axis into ``gathered.cell``."""
     gathered.group_of[axis] = gathered.group[0]
-    event_cell, target, at = cells.event_cell[cells.row[axis]], gathered.cell[axis], np.int64(0)
-    while at < n:
+    event_cell, target, done = cells.event_cell[cells.row[axis]], gathered.cell[axis], np.int64(0)
+    while done < n:
         for i in range(_UNROLL):
-            target[at + i] = event_cell[selected[at + i]]
-        at += _UNROLL
+            target[done + i] = event_cell[selected[done + i]]
+        done += _UNROLL

@@ -8,13 +8,20 @@ Large blocks need this if the groups are long, as with 100,000 subscriptions tha
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
 from tocsin.index.engines.block.format.layout import LAST, ROW_SHIFT
 from tocsin.index.engines.block.format.posting_offsets import PREFETCH_WORDS, decode_head
 from tocsin.index.engines.block.matching.evaluation.posting_eval import gather_cells, narrow_by_intervals
 from tocsin.index.engines.block.simd.prefetch import prefetch
+from tocsin.index.primitives.jit.annotations import Bool, Int
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
+    from tocsin.index.engines.block.matching.evaluation.hit_buffers import HitBuffer
 
 UNDECIDED = -1
 """The result for a literal or posting that must be evaluated with full masks."""
@@ -30,7 +37,7 @@ _MAX_GATHERED_AXES = 16
 
 
 @inlined
-def count_selected_terms(size, context):  # type: ignore[no-untyped-def]
+def count_selected_terms(size: Int, context: MatchContext) -> Int:
     """Return the total number of terms of the first ``size`` events in ``buffers.selected``."""
     start, terms = context.entries.start, np.int64(0)
     for i in range(size):
@@ -40,8 +47,8 @@ def count_selected_terms(size, context):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def set_term_bits(size, value, context):  # type: ignore[no-untyped-def]
-    """Set bit i of ``buffers.term_bits`` (uint32 [terms]) for each term of selected event i, or zero those terms."""
+def set_term_bits(size: Int, value: Bool, context: MatchContext) -> None:
+    """Set bit i of ``buffers.term_bits`` [terms] for each term of selected event i, or zero those terms."""
     entries, bits = context.entries, context.buffers.term_bits
     for i in range(size):
         event = context.buffers.selected[i]
@@ -51,7 +58,7 @@ def set_term_bits(size, value, context):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def gather_all_cells(size, context):  # type: ignore[no-untyped-def]
+def gather_all_cells(size: Int, context: MatchContext) -> None:
     """Gather the selected events' cells on every axis, if the segment has few axes."""
     gathered, cells = context.buffers.gathered, context.chunk.cells
     if len(gathered.group_of) <= _MAX_GATHERED_AXES:
@@ -60,7 +67,9 @@ def gather_all_cells(size, context):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def evaluate_terms(size, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
+def evaluate_terms(
+    size: Int, posting: Int, stop: Int, word: Int, context: MatchContext, buffer: HitBuffer, n: Int
+) -> tuple[Int, Int]:
     """Append the postings before ``stop`` that may match a selection vector of ``size`` events, using the term bits.
 
     Only ``posting``, ``word`` and ``sparse`` of the `HitBuffer` are written; ``sparse`` gets the event bits or
@@ -73,7 +82,7 @@ def evaluate_terms(size, posting, stop, word, context, buffer, n):  # type: igno
     """
     heads, words = context.postings.record_head, context.postings.words
     while posting < stop:
-        prefetch(words, word + PREFETCH_WORDS)  # type: ignore[no-untyped-call]
+        prefetch(words, word + PREFETCH_WORDS)
         _, k, end, next_word = decode_head(np.int64(heads[posting]), words, word)
         remaining = _narrow_by_terms((np.int64(1) << size) - 1, k, end, context)
         buffer.posting[n], buffer.word[n], buffer.sparse[n] = posting, word, remaining
@@ -82,11 +91,13 @@ def evaluate_terms(size, posting, stop, word, context, buffer, n):  # type: igno
 
 
 @kernel
-def evaluate_intervals(size, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
+def evaluate_intervals(
+    size: Int, posting: Int, stop: Int, word: Int, context: MatchContext, buffer: HitBuffer, n: Int
+) -> tuple[Int, Int]:
     """Like `evaluate_terms`, but apply each program's leading intervals by SIMD comparison."""
     heads, words = context.postings.record_head, context.postings.words
     while posting < stop:
-        prefetch(words, word + PREFETCH_WORDS)  # type: ignore[no-untyped-call]
+        prefetch(words, word + PREFETCH_WORDS)
         _, k, end, next_word = decode_head(np.int64(heads[posting]), words, word)
         k, remaining = narrow_by_intervals(words, k, end, size, context.chunk.cells, context.buffers)
         buffer.posting[n], buffer.word[n], buffer.sparse[n] = posting, word, remaining if k == end else UNDECIDED
@@ -95,7 +106,7 @@ def evaluate_intervals(size, posting, stop, word, context, buffer, n):  # type: 
 
 
 @inlined
-def _narrow_by_terms(remaining, k, end, context):  # type: ignore[no-untyped-def]
+def _narrow_by_terms(remaining: Int, k: Int, end: Int, context: MatchContext) -> Int:
     """Apply a CNF program of terms and short lists to the selection bits; return `UNDECIDED` at any other word."""
     words, bits, union = context.postings.words, context.buffers.term_bits, np.int64(0)
     while k < end and remaining != 0:
@@ -114,7 +125,7 @@ def _narrow_by_terms(remaining, k, end, context):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _list_bits(row, context):  # type: ignore[no-untyped-def]
+def _list_bits(row: Int, context: MatchContext) -> Int:
     """Return the selection bits of a short ``in`` predicate, or `UNDECIDED` for any other predicate."""
     rows, first_in = context.rows, context.chunk.first_in
     if not first_in <= row < context.chunk.first_range:

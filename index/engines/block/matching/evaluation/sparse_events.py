@@ -12,16 +12,18 @@ single event e.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import UInt16s
+from tocsin.index.engines.block.matching.chunks.buffers import SELECTION_SIZE
 from tocsin.index.engines.block.simd.bits import clear_lowest_bit, lowest_bit, popcount
-from tocsin.index.engines.block.simd.compare import COMPARE_WIDTH
-from tocsin.index.engines.block.simd.lanes import count_bits, load, splat, store
+from tocsin.index.engines.block.simd.lanes import Lanes, count_bits, load, splat, store
+from tocsin.index.primitives.jit.annotations import Int, Int64s, UInt16s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined
 
-SELECTION_SIZE = COMPARE_WIDTH
-"""The largest number of events in a selection vector."""
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.hit_buffers import HitBuffer, Hits
 
 DENSE = 0
 """The value of ``sparse`` for a hit whose events are in its mask."""
@@ -40,14 +42,14 @@ def allocate_selections(groups: int, words: int) -> UInt16s:
 
 
 @inlined
-def count_hit_events(lanes, hits, i):  # type: ignore[no-untyped-def]
+def count_hit_events(lanes: Lanes, hits: HitBuffer, i: Int) -> Int:
     """Return the number of events of hit ``i``, by population count."""
     sparse = hits.sparse[i]
     return count_bits(load(lanes, hits.mask, i)) if sparse == DENSE else np.int64(popcount(np.uint64(sparse & _BITS)))
 
 
 @inlined
-def make_dense(lanes, hits, i, selections):  # type: ignore[no-untyped-def]
+def make_dense(lanes: Lanes, hits: HitBuffer | Hits, i: Int, selections: UInt16s) -> None:
     """Convert hit ``i`` to the dense representation if it is sparse."""
     sparse = hits.sparse[i]
     if sparse != DENSE:
@@ -56,10 +58,10 @@ def make_dense(lanes, hits, i, selections):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def write_mask(lanes, bits, events, first, mask):  # type: ignore[no-untyped-def]
-    """Scatter selection bits into ``mask`` (uint64 [W]): bit i of ``bits`` stands for ``events[first + i]``."""
+def write_mask(lanes: Lanes, bits: np.uint64, events: Int64s | UInt16s, first: Int, mask: UInt64s) -> None:
+    """Scatter selection bits into ``mask`` [W]: bit i of ``bits`` stands for ``events[first + i]``."""
     store(splat(lanes, 0), mask, 0)
     while bits != np.uint64(0):
-        event = np.int64(events[first + lowest_bit(bits)])  # type: ignore[no-untyped-call]
+        event = np.int64(events[first + lowest_bit(bits)])
         mask[event >> 6] |= np.uint64(1) << np.uint64(event & 63)
-        bits = clear_lowest_bit(bits)  # type: ignore[no-untyped-call]
+        bits = clear_lowest_bit(bits)

@@ -11,9 +11,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import SIGNATURE_BITS, Float64s
-from tocsin.index.engines.block.matching.chunks.entries import sums_with_previous
+from tocsin.index.engines.block.format.layout import SIGNATURE_BITS, PostingArrays
+from tocsin.index.engines.block.matching.chunks.entries import EventTerms, sums_with_previous
 from tocsin.index.engines.block.simd.bits import lowest_bit
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 MAX_BOUNDED_LEAVES = 2**15
@@ -48,7 +49,7 @@ class BoundSlack(NamedTuple):
 
 
 @kernel
-def fill_slack(event_count, entries, postings, slack):  # type: ignore[no-untyped-def]
+def fill_slack(event_count: Int, entries: EventTerms, postings: PostingArrays, slack: BoundSlack) -> None:
     """Compute the `BoundSlack` of a chunk's events; ``slack`` must be as `BoundSlack.of` returns it.
 
     If leaves list several values of an attribute, an event's weights for it add up, with one rounding per value. A
@@ -76,8 +77,8 @@ def fill_slack(event_count, entries, postings, slack):  # type: ignore[no-untype
 
 
 @inlined
-def slack_signature(slack):  # type: ignore[no-untyped-def]
-    """Return the signature bits (uint16) at which any event of the chunk has slack."""
+def slack_signature(slack: BoundSlack) -> np.uint16:
+    """Return the signature bits at which any event of the chunk has slack."""
     signature = np.int64(0)
     for event in range(len(slack.by_bit)):
         for bit in range(SIGNATURE_BITS):
@@ -86,16 +87,16 @@ def slack_signature(slack):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def is_exact(slack, event):  # type: ignore[no-untyped-def]
+def is_exact(slack: BoundSlack, event: Int) -> Bool:
     """Return whether the event has no slack, so that no posting scores above its bound."""
     return slack.scale[event] == 1.0 and slack.offset[event] == 0.0
 
 
 @inlined
-def slack_for(slack, event, signature):  # type: ignore[no-untyped-def]
+def slack_for(slack: BoundSlack, event: Int, signature: np.uint16) -> float:
     """Return the most by which a posting with this attribute signature can exceed its bound for the event."""
     remaining, extra = np.uint64(signature), 0.0
     while remaining != np.uint64(0):
-        extra += slack.by_bit[event, lowest_bit(remaining)]  # type: ignore[no-untyped-call]
+        extra += slack.by_bit[event, lowest_bit(remaining)]
         remaining &= remaining - np.uint64(1)
     return extra

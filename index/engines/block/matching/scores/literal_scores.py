@@ -2,31 +2,51 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import INTERVAL, NEGATED, ROW_SHIFT, TAIL_LIMIT, TAIL_SHIFT, UNIT
+from tocsin.index.engines.block.format.layout import (
+    INTERVAL,
+    NEGATED,
+    ROW_SHIFT,
+    TAIL_LIMIT,
+    TAIL_SHIFT,
+    UNIT,
+    PostingArrays,
+    PredicateArrays,
+)
 from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
 
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.format.posting_offsets import DecodedPosting
+    from tocsin.index.engines.block.matching.chunks.buffers import Buffers
+    from tocsin.index.engines.block.matching.chunks.entries import EventTerms
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
+
 
 @inlined
-def plain_score(at, postings, buffers):  # type: ignore[no-untyped-def]
-    """Return the score of the `DecodedPosting` ``at`` for a plain event, without the priority."""
-    if at.kind == UNIT:
-        return np.int64((np.int64(postings.record_head[at.posting]) >> TAIL_SHIFT) & TAIL_LIMIT) * np.int64(SCORE_SCALE)
+def plain_score(decoded: DecodedPosting, postings: PostingArrays, buffers: Buffers) -> Int:
+    """Return the score of the `DecodedPosting` ``decoded`` for a plain event, without the priority."""
+    if decoded.kind == UNIT:
+        return np.int64((np.int64(postings.record_head[decoded.posting]) >> TAIL_SHIFT) & TAIL_LIMIT) * np.int64(
+            SCORE_SCALE
+        )
     total = np.int64(0)
-    for k in range(at.end, at.tail):
+    for k in range(decoded.end, decoded.tail):
         total += np.int64(np.rint(weight_of(k, postings, buffers) * SCORE_SCALE))
     return total
 
 
 @inlined
-def add_literal_scores(events, n, at, context, score):  # type: ignore[no-untyped-def]
-    """Add a posting's weighted sum for ``events[:n]`` to ``score[:n]`` (both int64), decoding each literal once."""
-    tail, i = at.end, at.begin - 2
-    while i < at.end:
-        row, factor, i, tail = _next_weighted(i, tail, at, context.postings, context.buffers)
+def add_literal_scores(events: Int64s, n: Int, decoded: DecodedPosting, context: MatchContext, score: Int64s) -> None:
+    """Add a posting's weighted sum for ``events[:n]`` to ``score[:n]``, decoding each literal once."""
+    tail, i = decoded.end, decoded.begin - 2
+    while i < decoded.end:
+        row, factor, i, tail = _next_weighted(i, tail, decoded, context.postings, context.buffers)
         if factor != 0.0:
             attribute = context.postings.row_attribute[row]
             for k in range(n):
@@ -34,7 +54,7 @@ def add_literal_scores(events, n, at, context, score):  # type: ignore[no-untype
 
 
 @inlined
-def _term(event, row, attribute, factor, context):  # type: ignore[no-untyped-def]
+def _term(event: Int, row: Int, attribute: Int, factor: float, context: MatchContext) -> Int:
     """Return the score of a literal with weight ``factor`` for an event that satisfies it."""
     weight = context.buffers.weight[attribute, event]
     if weight != weight:  # the attribute has several values
@@ -43,7 +63,9 @@ def _term(event, row, attribute, factor, context):  # type: ignore[no-untyped-de
 
 
 @kernel
-def _sum_over_values(event, row, factor, entries, rows, first_in):  # type: ignore[no-untyped-def]
+def _sum_over_values(
+    event: Int, row: Int, factor: float, entries: EventTerms, rows: PredicateArrays, first_in: Int
+) -> Int:
     """Return a literal's score for a multi-valued attribute, by binary search in the event's sorted terms."""
     total = np.int64(0)
     i, i_stop = entries.start[event], entries.start[event + 1]
@@ -63,11 +85,13 @@ def _sum_over_values(event, row, factor, entries, rows, first_in):  # type: igno
 
 
 @inlined
-def _next_weighted(i, tail, at, postings, buffers):  # type: ignore[no-untyped-def]
+def _next_weighted(
+    i: Int, tail: Int, decoded: DecodedPosting, postings: PostingArrays, buffers: Buffers
+) -> tuple[Int, float, Int, Int]:
     """Return the predicate and weight of literal ``i`` (0 if it cannot score), then the next ``i`` and ``tail``."""
     row_attribute, factor = postings.row_attribute, 1.0
-    row, i, counted = _literal(i, at, postings.words)
-    if counted and at.kind != UNIT:
+    row, i, counted = _literal(i, decoded, postings.words)
+    if counted and decoded.kind != UNIT:
         factor = weight_of(tail, postings, buffers)
         tail += 1
     if not counted or row >= len(row_attribute) or row_attribute[row] < 0:
@@ -76,19 +100,19 @@ def _next_weighted(i, tail, at, postings, buffers):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _literal(i, at, words):  # type: ignore[no-untyped-def]
+def _literal(i: Int, decoded: DecodedPosting, words: Int32s) -> tuple[Int, Int, Bool]:
     """Return the predicate of literal ``i``, the next ``i``, and whether the literal has a weight.
 
-    The two offsets before ``at.begin`` stand for p and q.
+    The two offsets before ``decoded.begin`` stand for the access and secondary predicates.
     """
-    if i < at.begin:
-        return np.int64(at.p) if i == at.begin - 2 else np.int64(at.q), i + 1, True
+    if i < decoded.begin:
+        return np.int64(decoded.access) if i == decoded.begin - 2 else np.int64(decoded.secondary), i + 1, True
     word = np.int64(words[i])
     return word >> ROW_SHIFT, i + (4 if word & INTERVAL else 1), word & NEGATED == 0
 
 
 @inlined
-def weight_of(k, postings, buffers):  # type: ignore[no-untyped-def]
+def weight_of(k: Int, postings: PostingArrays, buffers: Buffers) -> float:
     """Decode the weight code at word offset ``k``."""
     table = postings.weight_table
     return table[postings.words[k]] if len(table) else np.float64(buffers.codes[k])

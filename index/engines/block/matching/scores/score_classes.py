@@ -10,56 +10,27 @@ Broad filters with an OR inside an AND need this in large blocks, where it saves
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import ADD, CLOSE, OPEN_AND, TREE, Int64s, UInt8s, UInt64s
+from tocsin.index.engines.block.format.layout import ADD, CLOSE, OPEN_AND, TREE, ScoreArrays
+from tocsin.index.engines.block.matching.chunks.buffers import MAX_CLASSES, ScoreClasses
+from tocsin.index.engines.block.matching.chunks.masks import Chunk
 from tocsin.index.engines.block.matching.scores.score_programs import read_int64
-from tocsin.index.engines.block.simd import allocation
-from tocsin.index.engines.block.simd.lanes import any_bit, load, splat, store
+from tocsin.index.engines.block.simd.lanes import Lanes, any_bit, load, splat, store
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
-
-MAX_CLASSES = 8
-"""The number of classes that a stack frame can hold."""
 
 SPLIT = -1
 UNSUPPORTED = -2
 """The outcomes of `split_by_score`. A non-negative outcome is a lazy predicate to derive before running it again."""
 
 
-class ScoreClasses(NamedTuple):
-    """The interpreter's stack, one frame per open AND or OR. The last frame is scratch space for products.
-
-    Attributes
-    ----------
-    conjunction, size
-        uint8, int64 [frames]: whether the frame is an AND, and its number of classes.
-    score, mask
-        int64 [frames, MAX_CLASSES], uint64 [frames, MAX_CLASSES, W]: the score and events of each disjoint class.
-    """
-
-    conjunction: UInt8s
-    size: Int64s
-    score: Int64s
-    mask: UInt64s
-
-    @classmethod
-    def of(cls, depth: int, words: int) -> ScoreClasses:
-        """Allocate a stack for programs nested ``depth`` deep and masks of ``words`` words."""
-        frames = depth + 2
-        return cls(
-            np.zeros(frames, np.uint8),
-            np.zeros(frames, np.int64),
-            np.zeros((frames, MAX_CLASSES), np.int64),
-            allocation.zeros((frames, MAX_CLASSES, words), np.uint64),
-        )
-
-
 @kernel
-def split_by_score(lanes, clause, start, chunk, scores, classes):  # type: ignore[no-untyped-def]
-    """Partition the plain events in ``start`` (uint64 [W]), which match a clause, into the score classes of frame 0.
+def split_by_score(
+    lanes: Lanes, clause: Int, start: UInt64s, chunk: Chunk, scores: ScoreArrays, classes: ScoreClasses
+) -> Int:
+    """Partition the plain events in ``start`` [W], which match a clause, into the score classes of frame 0.
 
     Return `SPLIT`, `UNSUPPORTED`, or the id of a lazy predicate that must be derived first.
     """
@@ -96,7 +67,7 @@ def split_by_score(lanes, clause, start, chunk, scores, classes):  # type: ignor
 
 
 @inlined
-def _leaf_score(leaf, scores):  # type: ignore[no-untyped-def]
+def _leaf_score(leaf: Int, scores: ScoreArrays) -> Int:
     """Return the score of a uniformly weighted leaf for a plain event that satisfies it."""
     if leaf < 0 or scores.leaf_start[leaf] == scores.leaf_start[leaf + 1]:
         return np.int64(0)
@@ -104,14 +75,14 @@ def _leaf_score(leaf, scores):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _open(classes, frame, conjunction, all_events):  # type: ignore[no-untyped-def]
+def _open(classes: ScoreClasses, frame: Int, conjunction: Bool, all_events: UInt64s) -> None:
     """Start a frame. An empty AND is true for all events, an empty OR for none."""
     classes.conjunction[frame], classes.size[frame], classes.score[frame, 0] = conjunction, conjunction, 0
     store(all_events, classes.mask, (frame, 0))
 
 
 @kernel
-def _add_argument(lanes, classes, frame, events, score):  # type: ignore[no-untyped-def]
+def _add_argument(lanes: Lanes, classes: ScoreClasses, frame: Int, events: UInt64s, score: Int) -> Bool:
     """Add an argument that is true for the mask ``events`` with the given score; return False on class overflow."""
     if not classes.conjunction[frame]:
         return _add_alternative(lanes, classes, frame, events, score)
@@ -133,7 +104,7 @@ def _add_argument(lanes, classes, frame, events, score):  # type: ignore[no-unty
 
 
 @kernel
-def _add_alternative(lanes, classes, frame, events, score):  # type: ignore[no-untyped-def]
+def _add_alternative(lanes: Lanes, classes: ScoreClasses, frame: Int, events: UInt64s, score: Int) -> Bool:
     """Add an argument to an OR: move ``events`` to the class of ``score`` unless they already score at least that."""
     same = -1
     for c in range(classes.size[frame]):
@@ -147,7 +118,7 @@ def _add_alternative(lanes, classes, frame, events, score):  # type: ignore[no-u
 
 
 @inlined
-def _put(lanes, classes, frame, same, events, score):  # type: ignore[no-untyped-def]
+def _put(lanes: Lanes, classes: ScoreClasses, frame: Int, same: Int, events: UInt64s, score: Int) -> Bool:
     """Add ``events`` to the class ``same``, or to a new class if that is -1; return False on class overflow."""
     if same >= 0:
         store(load(lanes, classes.mask, (frame, same)) | events, classes.mask, (frame, same))
@@ -161,7 +132,7 @@ def _put(lanes, classes, frame, same, events, score):  # type: ignore[no-untyped
 
 
 @kernel
-def _close(lanes, classes, frame):  # type: ignore[no-untyped-def]
+def _close(lanes: Lanes, classes: ScoreClasses, frame: Int) -> Bool:
     """Merge the finished frame ``frame + 1`` into ``frame`` as an argument; return False on class overflow."""
     child, fits = frame + 1, True
     if not classes.conjunction[frame] or classes.size[child] == 1:
@@ -173,7 +144,7 @@ def _close(lanes, classes, frame):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _multiply(lanes, classes, frame, product):  # type: ignore[no-untyped-def]
+def _multiply(lanes: Lanes, classes: ScoreClasses, frame: Int, product: Int) -> Bool:
     """Intersect each class of an AND with each class of its finished argument (a cross product), adding scores.
 
     Frame 0 also keeps the events for which the argument is false. Return False on class overflow.
@@ -196,7 +167,7 @@ def _multiply(lanes, classes, frame, product):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _union(lanes, classes, frame):  # type: ignore[no-untyped-def]
+def _union(lanes: Lanes, classes: ScoreClasses, frame: Int) -> UInt64s:
     """Return the OR of a frame's classes."""
     union = splat(lanes, 0)
     for c in range(classes.size[frame]):
@@ -205,7 +176,7 @@ def _union(lanes, classes, frame):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _find(classes, frame, score):  # type: ignore[no-untyped-def]
+def _find(classes: ScoreClasses, frame: Int, score: Int) -> Int:
     """Return the index of the class with this score, or -1."""
     for c in range(classes.size[frame]):
         if classes.score[frame, c] == score:

@@ -2,21 +2,29 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import ADD, CLOSE, NO_MATCH, OPEN_AND, SUM, THRESHOLD
+from tocsin.index.engines.block.format.layout import ADD, CLOSE, NO_MATCH, OPEN_AND, SUM, THRESHOLD, ScoreArrays
 from tocsin.index.engines.block.matching.evaluation.lazy_rows import derive_for_score
 from tocsin.index.engines.block.simd.prefetch import prefetch
 from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
+
+if TYPE_CHECKING:
+    from tocsin.index.contract.score_frames import ScoreFrames
+    from tocsin.index.engines.block.matching.chunks.entries import EventTerms
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 _SHORT_LEAF = 8
 """Up to this many terms of a leaf are tested branchlessly in their masks; longer leaves use binary search."""
 
 
 @inlined
-def score_clause(event, clause, priority, context):  # type: ignore[no-untyped-def]
+def score_clause(event: Int, clause: Int, priority: Int, context: MatchContext) -> Int:
     """Return the score of a clause for an event that matches its match program, or `NO_MATCH` below a threshold.
 
     ``priority`` is ignored for a plain event, because the stored ``clause_points`` includes it.
@@ -39,20 +47,20 @@ def score_clause(event, clause, priority, context):  # type: ignore[no-untyped-d
 
 
 @inlined
-def read_int64(words, k):  # type: ignore[no-untyped-def]
-    """Return the int64 stored in ``words[k]`` (low half) and ``words[k + 1]`` (high half), both int32."""
+def read_int64(words: Int32s, k: Int) -> Int:
+    """Return the int64 stored in ``words[k]`` (low half) and ``words[k + 1]`` (high half)."""
     return np.int64(words[k + 1]) << 32 | np.int64(words[k]) & 0xFFFFFFFF
 
 
 @inlined
-def _ratio(score, possible):  # type: ignore[no-untyped-def]
+def _ratio(score: Int, possible: Int) -> Int:
     """Return ``score / possible`` in fixed point, rounded half to even."""
     quotient, rest = divmod(score * np.int64(SCORE_SCALE), possible)
     return quotient + (2 * rest > possible or (2 * rest == possible and quotient & 1 == 1))
 
 
 @kernel
-def _add_summands(event, k, stop, context):  # type: ignore[no-untyped-def]
+def _add_summands(event: Int, k: Int, stop: Int, context: MatchContext) -> Int:
     """Return an event's sum for the words ``k`` to ``stop`` of a threshold.
 
     Most summands are ``OPEN_AND literal NO_LEAF ADD low high CLOSE``. These are added without branching on the literal,
@@ -72,7 +80,7 @@ def _add_summands(event, k, stop, context):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _run(event, first, stop, context):  # type: ignore[no-untyped-def]
+def _run(event: Int, first: Int, stop: Int, context: MatchContext) -> Int:
     """Return an event's score for the words ``first`` to ``stop``, deriving lazy predicates as needed."""
     while True:
         row, score = _tree(event, first, stop, context)
@@ -82,7 +90,7 @@ def _run(event, first, stop, context):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _tree(event, k, stop, context):  # type: ignore[no-untyped-def]
+def _tree(event: Int, k: Int, stop: Int, context: MatchContext) -> tuple[Int, Int]:
     """Run a score program on a stack machine. Frame 0 is the clause itself, an AND that is known to be true.
 
     Returns
@@ -120,7 +128,7 @@ def _tree(event, k, stop, context):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _open(depth, conjunction, frames):  # type: ignore[no-untyped-def]
+def _open(depth: Int, conjunction: Bool, frames: ScoreFrames) -> None:
     """Start a frame. An AND starts out true and an OR false."""
     frames.conjunction[depth] = conjunction
     frames.truth[depth] = conjunction
@@ -128,7 +136,7 @@ def _open(depth, conjunction, frames):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _add_argument(depth, truth, total, frames):  # type: ignore[no-untyped-def]
+def _add_argument(depth: Int, truth: Bool, total: Int, frames: ScoreFrames) -> None:
     """Add an argument's result to a frame: an AND sums its true arguments, and an OR takes their maximum.
 
     In the modes relaxed and threshold, an argument of frame 0 may be false.
@@ -143,7 +151,7 @@ def _add_argument(depth, truth, total, frames):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _leaf(leaf, event, context):  # type: ignore[no-untyped-def]
+def _leaf(leaf: Int, event: Int, context: MatchContext) -> Int:
     """Return a leaf's score: the sum of event weight times leaf weight over the terms that both have.
 
     Each product is rounded half to even, as in `tocsin.schemas.values.score_term`. A plain event that satisfies a leaf
@@ -155,7 +163,7 @@ def _leaf(leaf, event, context):  # type: ignore[no-untyped-def]
         return np.int64(0)
     if plain and scores.leaf_even[leaf]:
         return np.int64(np.rint(scores.leaf_weight[first] * SCORE_SCALE))
-    prefetch(scores.leaf_weight, first)  # type: ignore[no-untyped-call]
+    prefetch(scores.leaf_weight, first)
     weight = (
         1.0 if plain else context.buffers.weight[context.postings.row_attribute[1 + scores.leaf_term[first]], event]
     )
@@ -170,7 +178,7 @@ def _leaf(leaf, event, context):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _intersect(j, j_stop, event, entries, scores):  # type: ignore[no-untyped-def]
+def _intersect(j: Int, j_stop: Int, event: Int, entries: EventTerms, scores: ScoreArrays) -> Int:
     """Return the sparse dot product of an event's terms and ``leaf_term[j:j_stop]``, both sorted, by binary search."""
     total, i_stop = np.int64(0), entries.start[event + 1]
     i = lower_bound(entries.term, entries.start[event], i_stop, scores.leaf_term[j])

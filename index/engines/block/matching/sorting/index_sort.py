@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
 
 RADIX = 256
@@ -13,8 +14,8 @@ _INSERTION_LIMIT = 40
 
 
 @kernel
-def sort_by_key(keys, order, spare):  # type: ignore[no-untyped-def]
-    """Sort ``order`` (int32 [n]) in place by ``keys[order[i]]`` (int64). ``spare`` is int32 [n + RADIX].
+def sort_by_key(keys: Int64s, order: Int32s, spare: Int32s) -> None:
+    """Sort ``order`` [n] in place by ``keys[order[i]]``. ``spare`` is [n + RADIX].
 
     This is an LSD radix sort that skips the bytes in which all keys agree.
     """

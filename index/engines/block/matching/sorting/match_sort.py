@@ -14,8 +14,8 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.contract.matches import MatchRows
-from tocsin.index.engines.block.format.layout import Int32s, Int64s
 from tocsin.index.engines.block.simd import allocation
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _INSERTION_LIMIT = 40
@@ -142,11 +142,13 @@ def sort_matches(ordinal_count: int, chunks: Sequence[MatchRuns]) -> MatchRows:
 
 
 @kernel
-def partition_by_event(event, ref, score, first, cut, ref_out, score_out):  # type: ignore[no-untyped-def]
+def partition_by_event(
+    event: Int32s, ref: Int32s, score: Int64s, first: Int, cut: Int64s, ref_out: Int32s, score_out: Int64s
+) -> Int:
     """Counting-sort matches by event into the output arrays, starting at ``cut[0]``; return the end offset.
 
-    ``event`` and ``ref`` are int32 [matches] and ``score`` is int64 [matches]; the outputs have the same dtypes.
-    ``cut`` is int64 [events + 2] and zero after its first element. It receives the offsets of each event's matches.
+    ``event`` and ``ref`` are [matches] and ``score`` is [matches]; the outputs have the same dtypes.
+    ``cut`` is [events + 2] and zero after its first element. It receives the offsets of each event's matches.
     """
     for i in range(len(event)):
         cut[event[i] - first + 2] += 1
@@ -161,10 +163,10 @@ def partition_by_event(event, ref, score, first, cut, ref_out, score_out):  # ty
 
 
 @kernel
-def make_keys(chunk, first, ref_bits, ref, score, keys):  # type: ignore[no-untyped-def]
+def make_keys(chunk: MatchRuns, first: Int, ref_bits: Int, ref: Int32s, score: Int64s, keys: SortKeys) -> Int:
     """Pack the matches of the events from ``first`` on into `SortKeys`, and insertion-sort the short lists.
 
-    ``ref`` (int32) and ``score`` (int64) are scratch arrays large enough for one event's matches. Return the number of
+    ``ref`` and ``score`` are scratch arrays large enough for one event's matches. Return the number of
     events packed. Packing stops early at an event whose score range does not fit in a key.
     """
     end = np.int64(0)
@@ -183,7 +185,9 @@ def make_keys(chunk, first, ref_bits, ref, score, keys):  # type: ignore[no-unty
 
 
 @kernel
-def gather(begin, end, event, ref, score, ref_out, score_out):  # type: ignore[no-untyped-def]
+def gather(
+    begin: Int64s, end: Int64s, event: Int, ref: Int32s, score: Int64s, ref_out: Int32s, score_out: Int64s
+) -> Int:
     """Concatenate an event's matches from the arrays of a `MatchRuns`; return their number."""
     n = 0
     for run in range(len(begin)):
@@ -194,8 +198,8 @@ def gather(begin, end, event, ref, score, ref_out, score_out):  # type: ignore[n
 
 
 @kernel
-def score_bits(score, n):  # type: ignore[no-untyped-def]
-    """Return (maximum, width, shift) for the frame-of-reference encoding of ``score[:n]`` (int64).
+def score_bits(score: Int64s, n: Int) -> tuple[Int, Int, Int]:
+    """Return (maximum, width, shift) for the frame-of-reference encoding of ``score[:n]``.
 
     Every distance from the maximum has ``shift`` trailing zero bits and fits in ``width`` bits without them.
     """
@@ -221,7 +225,7 @@ def score_bits(score, n):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def insertion_sort(key):  # type: ignore[no-untyped-def]
+def insertion_sort(key: Int32s | Int64s) -> None:
     """Sort a one-dimensional integer array in place by insertion sort."""
     for i in range(1, len(key)):
         value, j = key[i], i
@@ -232,13 +236,13 @@ def insertion_sort(key):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def unpack(keys, events, ref_bits, seen, event, out, written):  # type: ignore[no-untyped-def]
+def unpack(keys: SortKeys, events: Int, ref_bits: Int, seen: UInt64s, event: Int, out: MatchRows, written: Int) -> Int:
     """Decode sorted keys into ``out`` from offset ``written`` on, once per subscription; return the end offset.
 
     Parameters
     ----------
     seen
-        uint64 [subscriptions / 64 + 1]: a scratch bitset, zero before and after the call.
+        [subscriptions / 64 + 1]: a scratch bitset, zero before and after the call.
     event
         The number of the first event.
     """
@@ -253,8 +257,8 @@ def unpack(keys, events, ref_bits, seen, event, out, written):  # type: ignore[n
 
 
 @inlined
-def _drop_duplicates(key, ref_bits, seen):  # type: ignore[no-untyped-def]
-    """Compact ``key`` (int64) to the first key of each subscription, using the bitset ``seen``; return the count."""
+def _drop_duplicates(key: Int64s, ref_bits: Int, seen: UInt64s) -> Int:
+    """Compact ``key`` to the first key of each subscription, using the bitset ``seen``; return the count."""
     mask, flags, n = (np.int64(1) << ref_bits) - 1, np.int64(0), np.int64(0)
     for i in range(len(key)):
         flags |= key[i]

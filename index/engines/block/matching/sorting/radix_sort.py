@@ -9,6 +9,7 @@ from __future__ import annotations
 import numpy as np
 
 from tocsin.index.engines.block.matching.sorting.match_sort import insertion_sort
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 MAX_RADIX = 1 << 11
@@ -19,10 +20,10 @@ _INSERTION_LIMIT = 32
 
 
 @kernel
-def sort_ordinals(ordinals, stop, scratch):  # type: ignore[no-untyped-def]
-    """Sort ``ordinals`` (int32 [n], values in ``range(stop)``) in place by LSD radix sort.
+def sort_ordinals(ordinals: Int32s, stop: Int, scratch: Int32s) -> None:
+    """Sort ``ordinals`` [n] (values in ``range(stop)``) in place by LSD radix sort.
 
-    ``scratch`` is int32 [n + MAX_RADIX].
+    ``scratch`` is [n + MAX_RADIX].
     """
     n = len(ordinals)
     if _is_sorted(ordinals):
@@ -44,7 +45,7 @@ def sort_ordinals(ordinals, stop, scratch):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _is_sorted(ordinals):  # type: ignore[no-untyped-def]
+def _is_sorted(ordinals: Int32s) -> Bool:
     i = 1
     while i < len(ordinals) and ordinals[i - 1] <= ordinals[i]:
         i += 1
@@ -52,8 +53,8 @@ def _is_sorted(ordinals):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _counting_pass(source, target, shift, counts):  # type: ignore[no-untyped-def]
-    """Stably counting-sort ``source`` into ``target`` by one digit. All are int32; ``len(counts)`` is the radix."""
+def _counting_pass(source: Int32s, target: Int32s, shift: Int, counts: Int32s) -> None:
+    """Stably counting-sort ``source`` into ``target`` by one digit. ``len(counts)`` is the radix."""
     last, pos = len(counts) - 1, np.int64(0)
     for digit in range(len(counts)):
         counts[digit] = 0

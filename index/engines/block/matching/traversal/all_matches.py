@@ -7,16 +7,25 @@ there. The traversal computes only scores that are the same for all plain events
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import INTERVAL, KIND_SHIFT, LINEAR, MATCH_ALL
+from tocsin.index.engines.block.format.layout import INTERVAL, KIND_SHIFT, LINEAR, MATCH_ALL, PostingArrays
 from tocsin.index.engines.block.format.posting_offsets import PREFETCH_WORDS, decode_head, decode_posting
+from tocsin.index.engines.block.matching.chunks.buffers import SELECTION_SIZE, Buffers
 from tocsin.index.engines.block.matching.chunks.event_bitsets import LONG_GROUP, next_candidate, union_bitsets
 from tocsin.index.engines.block.matching.chunks.event_lists import list_events
 from tocsin.index.engines.block.matching.evaluation.groups import select_groups
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import HitBuffer
 from tocsin.index.engines.block.matching.evaluation.lazy_rows import derive_for_match
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import may_be_live
-from tocsin.index.engines.block.matching.evaluation.posting_eval import MATCHED, evaluate_event, evaluate_mask
+from tocsin.index.engines.block.matching.evaluation.posting_eval import (
+    MATCHED,
+    evaluate_event,
+    evaluate_mask,
+    must_derive,
+)
 from tocsin.index.engines.block.matching.evaluation.sparse_eval import (
     UNDECIDED,
     count_selected_terms,
@@ -25,12 +34,16 @@ from tocsin.index.engines.block.matching.evaluation.sparse_eval import (
     gather_all_cells,
     set_term_bits,
 )
-from tocsin.index.engines.block.matching.evaluation.sparse_events import DENSE, SELECTION_SIZE
+from tocsin.index.engines.block.matching.evaluation.sparse_events import DENSE
 from tocsin.index.engines.block.matching.scores.literal_scores import plain_score
 from tocsin.index.engines.block.matching.traversal.hits import count_hits, resolve_hits
-from tocsin.index.engines.block.simd.lanes import count_bits, load, store
+from tocsin.index.engines.block.simd.lanes import Lanes, count_bits, load, store
 from tocsin.index.engines.block.simd.prefetch import LINE, prefetch
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 SCALAR_EVENTS = 3
 """A group of general postings that at most this many events reach is evaluated one event at a time."""
@@ -44,14 +57,16 @@ _TERM_COST_WORDS = 8
 _UNDECIDED_PENALTY = 32
 """A posting that sparse evaluation cannot decide cancels the savings of this many others."""
 
-_GROUPS, _AT, _POSTING, _WORD, _SELECTIONS_END, _CREDIT = range(6)
+_GROUPS, _GROUP_POS, _POSTING, _WORD, _SELECTIONS_END, _CREDIT = range(6)
 """The fields of ``buffers.cursor``: the number of selected groups; the group, posting and word to resume at; the used
 length of ``selections``; and the credit, in postings, that sparse evaluation may lose before the chunk stops using it.
 """
 
 
 @kernel
-def find_hits(lanes, context, touched, is_first, buffer):  # type: ignore[no-untyped-def]
+def find_hits(
+    lanes: Lanes, context: MatchContext, touched: Int, is_first: Bool, buffer: HitBuffer
+) -> tuple[Bool, tuple[Int, Int, Int, Int]]:
     """Write the next hits of a chunk to a `HitBuffer`. ``touched`` is the number of touched predicates.
 
     ``lanes`` is a tuple of length W. The length is part of its type, so each W gets its own unrolled code.
@@ -65,53 +80,55 @@ def find_hits(lanes, context, touched, is_first, buffer):  # type: ignore[no-unt
     cursor = context.buffers.cursor
     if is_first:
         cursor[_GROUPS] = select_groups(lanes, context, touched)
-        cursor[_AT] = 0
+        cursor[_GROUP_POS] = 0
         cursor[_POSTING] = -1
         cursor[_SELECTIONS_END] = 64 * len(lanes)
         cursor[_CREDIT] = 64 * _UNDECIDED_PENALTY
     n = _scan_groups(lanes, context, buffer)
     resolve_hits(n, context, buffer)
-    return cursor[_AT] == cursor[_GROUPS], count_hits(lanes, n, context, buffer)
+    return cursor[_GROUP_POS] == cursor[_GROUPS], count_hits(lanes, n, context, buffer)
 
 
 @inlined
-def _scan_groups(lanes, context, buffer):  # type: ignore[no-untyped-def]
+def _scan_groups(lanes: Lanes, context: MatchContext, buffer: HitBuffer) -> Int:
     """Scan groups until none is left, or until the buffer is over half full and the next group might not fit."""
     postings = context.postings
     buffers = context.buffers
     cursor = context.buffers.cursor
     n = np.int64(0)
     groups = cursor[_GROUPS]
-    at = cursor[_AT]
+    group_pos = cursor[_GROUP_POS]
     posting = cursor[_POSTING]
     word = cursor[_WORD]
-    # Everything before the cursor (at, posting, word) was scanned exactly once; posting -1 is the start of a group.
+    # Everything before the cursor (group_pos, posting, word) was scanned exactly once; posting -1 starts a group.
     # A pass takes no more postings than the buffer has free hits, and at least one, so every call advances.
-    while at < groups:
-        group = buffers.group_ids[at]
+    while group_pos < groups:
+        group = buffers.group_ids[group_pos]
         if posting < 0:
             posting, word = np.int64(postings.group_record[group]), np.int64(postings.group_word[group])
         last = np.int64(postings.group_record[group + 1])
         capacity = len(buffer.ref) - n
         if last - posting > capacity and n > capacity:
             break
-        _prefetch_groups(at, groups, context.chunk.masks, postings, buffers)
+        _prefetch_groups(group_pos, groups, context.chunk.masks, postings, buffers)
         stop = min(last, posting + capacity)
-        n, word = _scan_postings(lanes, at, posting, stop, word, context, buffer, n)
-        at, posting = (at + 1, np.int64(-1)) if stop == last else (at, stop)
-    cursor[_AT] = at
+        n, word = _scan_postings(lanes, group_pos, posting, stop, word, context, buffer, n)
+        group_pos, posting = (group_pos + 1, np.int64(-1)) if stop == last else (group_pos, stop)
+    cursor[_GROUP_POS] = group_pos
     cursor[_POSTING] = posting
     cursor[_WORD] = word
     return n
 
 
 @inlined
-def _scan_postings(lanes, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
-    """Scan postings of the ``at``-th selected group, choosing scalar, sparse or dense evaluation by its event count.
+def _scan_postings(
+    lanes: Lanes, group_pos: Int, posting: Int, stop: Int, word: Int, context: MatchContext, buffer: HitBuffer, n: Int
+) -> tuple[Int, Int]:
+    """Scan postings of the selected group at ``group_pos``, with scalar, sparse or dense evaluation by event count.
 
-    Each posting requires p and q, so no event outside ``masks[p] & masks[q]`` can match it. Its program tests the rest
-    of its clause, as in the ranked-key lists of Hmedeh et al., section 2.2. A bitset has every eager predicate that its
-    events satisfy, so it rejects no match. The strategies therefore find the same matches, and differ only in speed.
+    Each posting requires its access and secondary predicates, so only an event in both masks can match it. Its program
+    tests the rest of its clause, as in the ranked-key lists of Hmedeh et al., section 2.2. A bitset has every eager
+    predicate that its events satisfy, so it rejects no match. The strategies therefore differ only in speed.
 
     The buffer must have space for one hit per posting. Scalar evaluation needs that for each event, and checks it.
 
@@ -125,13 +142,13 @@ def _scan_postings(lanes, at, posting, stop, word, context, buffer, n):  # type:
     posting_count = stop - posting
     has_ranges = _starts_with_interval(word, postings.words)
     is_long = posting_count >= LONG_GROUP
-    p = buffers.group_rows[at]
-    q = postings.group_second[buffers.group_ids[at]]
+    access = buffers.group_rows[group_pos]
+    secondary = postings.group_second[buffers.group_ids[group_pos]]
     reached = _fill_candidates(
         lanes,
         context.chunk.masks,
-        p,
-        q,
+        access,
+        secondary,
         SELECTION_SIZE if has_ranges or is_long else SCALAR_EVENTS,
         buffers.candidates,
         buffers.selected,
@@ -145,21 +162,21 @@ def _scan_postings(lanes, at, posting, stop, word, context, buffer, n):  # type:
     if reached <= scalar_limit and n + reached * posting_count <= len(buffer.ref):
         next_word = word
         for i in range(reached):
-            n, next_word = _scan_scalar(buffers.selected[i], at, posting, stop, word, context, buffer, n)
+            n, next_word = _scan_scalar(buffers.selected[i], group_pos, posting, stop, word, context, buffer, n)
         return n, next_word
     if (has_ranges or is_long) and _prefers_sparse(lanes, reached, has_ranges, posting_count, context):
-        return _scan_sparse(lanes, reached, has_ranges, at, posting, stop, word, context, buffer, n)
+        return _scan_sparse(lanes, reached, has_ranges, group_pos, posting, stop, word, context, buffer, n)
     union_bitset = (
         buffers.bitsets[-1]
         if not has_ranges and union_bitsets(reached, posting_count, buffers)
         else buffers.chunk_bitset
     )
     selected_count = reached if has_ranges else np.int64(SELECTION_SIZE + 1)
-    return _scan_dense(lanes, selected_count, union_bitset, at, posting, stop, word, context, buffer, n)
+    return _scan_dense(lanes, selected_count, union_bitset, group_pos, posting, stop, word, context, buffer, n)
 
 
 @inlined
-def _prefers_sparse(lanes, reached, has_ranges, posting_count, context):  # type: ignore[no-untyped-def]
+def _prefers_sparse(lanes: Lanes, reached: Int, has_ranges: Bool, posting_count: Int, context: MatchContext) -> Bool:
     """Return whether ``reached`` events fit in a selection vector and evaluating over it should beat full masks."""
     cursor = context.buffers.cursor
     if (
@@ -175,7 +192,9 @@ def _prefers_sparse(lanes, reached, has_ranges, posting_count, context):  # type
 
 
 @inlined
-def _scan_scalar(event, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
+def _scan_scalar(
+    event: Int, group_pos: Int, posting: Int, stop: Int, word: Int, context: MatchContext, buffer: HitBuffer, n: Int
+) -> tuple[Int, Int]:
     """Append one event's hits, skipping postings with its predicate bitset."""
     postings = context.postings
     buffers = context.buffers
@@ -188,16 +207,27 @@ def _scan_scalar(event, at, posting, stop, word, context, buffer, n):  # type: i
             return n, word
         _, k, end, next_word = decode_head(np.int64(postings.record_head[posting]), postings.words, word)
         outcome = evaluate_event(event, postings.words, k, end, context.chunk, buffers)
-        if outcome >= 0:
+        if must_derive(outcome):
             derive_for_match(outcome, k, end, context)
             continue
         if outcome == MATCHED:
-            n = _append_hit(at, posting, word, event << SELECTION_SIZE | 1, context, buffer, n)
+            n = _append_hit(group_pos, posting, word, event << SELECTION_SIZE | 1, context, buffer, n)
         posting, word = posting + 1, next_word
 
 
 @inlined
-def _scan_sparse(lanes, size, has_ranges, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
+def _scan_sparse(
+    lanes: Lanes,
+    size: Int,
+    has_ranges: Bool,
+    group_pos: Int,
+    posting: Int,
+    stop: Int,
+    word: Int,
+    context: MatchContext,
+    buffer: HitBuffer,
+    n: Int,
+) -> tuple[Int, Int]:
     """Append the hits of a selection vector of ``size`` events. Undecided postings fall back to `_scan_dense`."""
     buffers = context.buffers
     selection = context.buffers.cursor[_SELECTIONS_END]
@@ -216,17 +246,32 @@ def _scan_sparse(lanes, size, has_ranges, at, posting, stop, word, context, buff
         posting, word = np.int64(buffer.posting[i]), np.int64(buffer.word[i])
         if buffer.sparse[i] == UNDECIDED:
             buffers.cursor[_CREDIT] -= _UNDECIDED_PENALTY
-            n, _ = _scan_dense(lanes, size, buffers.chunk_bitset, at, posting, posting + 1, word, context, buffer, n)
+            n, _ = _scan_dense(
+                lanes, size, buffers.chunk_bitset, group_pos, posting, posting + 1, word, context, buffer, n
+            )
         else:
-            n = _append_hit(at, posting, word, selection << SELECTION_SIZE | buffer.sparse[i], context, buffer, n)
+            n = _append_hit(
+                group_pos, posting, word, selection << SELECTION_SIZE | buffer.sparse[i], context, buffer, n
+            )
     return n, next_word
 
 
 @kernel
-def _scan_dense(lanes, selected_count, union_bitset, at, posting, stop, word, context, buffer, n):  # type: ignore[no-untyped-def]
+def _scan_dense(
+    lanes: Lanes,
+    selected_count: Int,
+    union_bitset: UInt64s,
+    group_pos: Int,
+    posting: Int,
+    stop: Int,
+    word: Int,
+    context: MatchContext,
+    buffer: HitBuffer,
+    n: Int,
+) -> tuple[Int, Int]:
     """Append the hits of the events in ``buffers.candidates``, by bit-parallel evaluation.
 
-    ``selected_count`` is the ``n`` of `evaluate_mask`. ``union_bitset`` (uint64 [words]) contains every predicate that
+    ``selected_count`` is the ``n`` of `evaluate_mask`. ``union_bitset`` [words] contains every predicate that
     any of the events satisfies, or has length 0.
     """
     heads = context.postings.record_head
@@ -238,66 +283,70 @@ def _scan_dense(lanes, selected_count, union_bitset, at, posting, stop, word, co
             if posting == stop:
                 break
         _, k, end, next_word = decode_head(np.int64(heads[posting]), words, word)
-        prefetch(words, word + PREFETCH_WORDS)  # type: ignore[no-untyped-call]
+        prefetch(words, word + PREFETCH_WORDS)
         outcome = evaluate_mask(lanes, words, k, end, selected_count, context.chunk, buffers)
-        if outcome >= 0:
+        if must_derive(outcome):
             derive_for_match(outcome, k, end, context)
             continue
         if outcome == MATCHED:
             store(load(lanes, buffers.scratch.mask, 0), buffer.mask, n)
-            n = _append_hit(at, posting, word, np.int64(DENSE), context, buffer, n)
+            n = _append_hit(group_pos, posting, word, np.int64(DENSE), context, buffer, n)
         posting, word = posting + 1, next_word
     return n, word
 
 
 @inlined
-def _prefetch_groups(at, groups, masks, postings, buffers):  # type: ignore[no-untyped-def]
+def _prefetch_groups(group_pos: Int, groups: Int, masks: UInt64s, postings: PostingArrays, buffers: Buffers) -> None:
     """Prefetch the postings of the next group, the masks of the second next and the offsets of the fourth next."""
     last = groups - 1
-    group = buffers.group_ids[min(at + 1, last)]
-    later = min(at + 2, last)
-    far = buffers.group_ids[min(at + 4, last)]
-    prefetch(postings.group_record, far)  # type: ignore[no-untyped-call]
-    prefetch(postings.group_word, far)  # type: ignore[no-untyped-call]
-    prefetch(postings.group_second, far)  # type: ignore[no-untyped-call]
-    prefetch(masks, buffers.group_rows[later])  # type: ignore[no-untyped-call]
-    prefetch(masks, postings.group_second[buffers.group_ids[later]])  # type: ignore[no-untyped-call]
+    group = buffers.group_ids[min(group_pos + 1, last)]
+    later = min(group_pos + 2, last)
+    far = buffers.group_ids[min(group_pos + 4, last)]
+    prefetch(postings.group_record, far)
+    prefetch(postings.group_word, far)
+    prefetch(postings.group_second, far)
+    prefetch(masks, buffers.group_rows[later])
+    prefetch(masks, postings.group_second[buffers.group_ids[later]])
     posting = postings.group_record[group]
     stop = postings.group_record[group + 1]
     for pos in range(posting, min(stop, posting + PREFETCH_WORDS), 2 * LINE):
-        prefetch(postings.record_head, pos)  # type: ignore[no-untyped-call]
+        prefetch(postings.record_head, pos)
     word = postings.group_word[group]
     stop = postings.group_word[group + 1]
     for pos in range(word, min(stop, word + PREFETCH_WORDS), LINE):
-        prefetch(postings.words, pos)  # type: ignore[no-untyped-call]
+        prefetch(postings.words, pos)
 
 
 @inlined
-def _starts_with_interval(word, words):  # type: ignore[no-untyped-def]
+def _starts_with_interval(word: Int, words: Int32s) -> Bool:
     """Return whether the word at offset ``word``, which may be past the end of ``words``, is an inline interval."""
     return word < len(words) and words[word] >= 0 and words[word] & INTERVAL != 0
 
 
 @inlined
-def _fill_candidates(lanes, masks, p, q, limit, candidates, selected):  # type: ignore[no-untyped-def]
-    """Write ``masks[p] & masks[q]`` to ``candidates`` (uint64 [W]) and return its population count.
+def _fill_candidates(
+    lanes: Lanes, masks: UInt64s, access: Int, secondary: Int, limit: Int, candidates: UInt64s, selected: Int64s
+) -> Int:
+    """Write ``masks[access] & masks[secondary]`` to ``candidates`` [W] and return its population count.
 
-    If that is at most ``limit``, also list the events in ``selected`` (int64 [64 W]).
+    If that is at most ``limit``, also list the events in ``selected`` [64 W].
     """
-    reaching = load(lanes, masks, p) & load(lanes, masks, q)
+    reaching = load(lanes, masks, access) & load(lanes, masks, secondary)
     store(reaching, candidates, 0)
     n = count_bits(reaching)
     return list_events(lanes, candidates, selected) if n <= limit else n
 
 
 @inlined
-def _append_hit(at, posting, word, sparse, context, buffer, n):  # type: ignore[no-untyped-def]
+def _append_hit(
+    group_pos: Int, posting: Int, word: Int, sparse: Int, context: MatchContext, buffer: HitBuffer, n: Int
+) -> Int:
     """Write the fields of hit ``n`` that the posting's words give; return ``n + 1``, or ``n`` if it is deleted."""
     decoded = decode_posting(posting, MATCH_ALL, MATCH_ALL, word, context.postings)
     buffer.clause[n] = context.postings.words[decoded.end] if decoded.kind > LINEAR else -1
     buffer.score[n] = 0 if decoded.kind > LINEAR else plain_score(decoded, context.postings, context.buffers)
     buffer.posting[n] = posting
     buffer.word[n] = word
-    buffer.group[n] = at
+    buffer.group[n] = group_pos
     buffer.sparse[n] = sparse
     return n + np.int64(may_be_live(context.postings.record_owner[posting], context.ordinal_lists))

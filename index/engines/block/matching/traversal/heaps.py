@@ -13,10 +13,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import Float64s, Int32s, Int64s, UInt8s, UInt64s
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import first_slot
 from tocsin.index.engines.block.matching.scores.bound_slack import BoundSlack, is_exact, slack_for
 from tocsin.index.engines.block.matching.sorting.match_sort import MatchRuns
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s, UInt8s, UInt64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 MAX_HEAP_SIZE = 32
@@ -131,7 +131,7 @@ def heap_runs(heaps: TopKHeaps) -> MatchRuns:
 
 
 @inlined
-def empty_heap(heaps, event, wanted, floor):  # type: ignore[no-untyped-def]
+def empty_heap(heaps: TopKHeaps, event: Int, wanted: Int, floor: Int) -> None:
     """Start an event with no match, no slack and no ranking."""
     slack, heaps.wanted[event], heaps.floor[event] = heaps.slack, wanted, floor
     heaps.size[event], heaps.tie_ref[event], heaps.ranking.mode[event] = 0, MAX_REF, 0
@@ -142,7 +142,7 @@ def empty_heap(heaps, event, wanted, floor):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def ends_group(min_bound, tie_ref, bound, ref):  # type: ignore[no-untyped-def]
+def ends_group(min_bound: float, tie_ref: Int, bound: float, ref: Int) -> Bool:
     """Return whether a posting and all later ones in its group are not competitive (early termination).
 
     Within a group, bounds descend, and refs ascend among equal bounds.
@@ -151,7 +151,7 @@ def ends_group(min_bound, tie_ref, bound, ref):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def is_below_min_score(heaps, event, bound, signature):  # type: ignore[no-untyped-def]
+def is_below_min_score(heaps: TopKHeaps, event: Int, bound: float, signature: np.uint16) -> Bool:
     """Return whether a posting's bound plus the slack for its signature is below the event's minimum score.
 
     Later postings may have other signatures, so this skips only one. Without slack it adds nothing to `ends_group`.
@@ -160,14 +160,14 @@ def is_below_min_score(heaps, event, bound, signature):  # type: ignore[no-untyp
 
 
 @kernel
-def set_min_scores(heaps, min_scores):  # type: ignore[no-untyped-def]
-    """Initialize the thresholds from ``min_scores`` (int64 [events]). The heaps are empty and the slack is filled."""
+def set_min_scores(heaps: TopKHeaps, min_scores: Int64s) -> None:
+    """Initialize the thresholds from ``min_scores`` [events]. The heaps are empty and the slack is filled."""
     for event in range(len(min_scores)):
         raise_threshold(heaps, event, min_scores[event], np.int32(MAX_REF))
 
 
 @kernel
-def offer(heaps, event, ref, score):  # type: ignore[no-untyped-def]
+def offer(heaps: TopKHeaps, event: Int, ref: Int, score: Int) -> None:
     """Add a match to an event's top-k heap or buffer if it is competitive."""
     if np.float64(score) < heaps.min_score[event]:
         return
@@ -183,7 +183,7 @@ def offer(heaps, event, ref, score):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def raise_threshold(heaps, event, score, ref):  # type: ignore[no-untyped-def]
+def raise_threshold(heaps: TopKHeaps, event: Int, score: Int, ref: Int) -> None:
     """Set an event's thresholds from its k-th match, using the tighter of the two slack bounds."""
     if abs(np.float64(score)) < EXACT:
         slack, worst = heaps.slack, np.float64(score)
@@ -194,7 +194,7 @@ def raise_threshold(heaps, event, score, ref):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _push(heaps, event, wanted, ref, score):  # type: ignore[no-untyped-def]
+def _push(heaps: TopKHeaps, event: Int, wanted: Int, ref: Int, score: Int) -> None:
     """Insert a match into a bounded min-heap, keeping only the highest score of a multi-clause subscription.
 
     The root never gets worse, so an evicted subscription can return only with a higher score than it had.
@@ -221,13 +221,13 @@ def _push(heaps, event, wanted, ref, score):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _worse(score, ref, other_score, other_ref):  # type: ignore[no-untyped-def]
+def _worse(score: Int, ref: Int, other_score: Int, other_ref: Int) -> Bool:
     """Return whether the first match ranks below the second: a lower score, or an equal score and a greater ordinal."""
     return (score < other_score) | ((score == other_score) & (ref > other_ref))
 
 
 @kernel
-def _sift_up(heaps, start, pos, ref, score):  # type: ignore[no-untyped-def]
+def _sift_up(heaps: TopKHeaps, start: Int, pos: Int, ref: Int, score: Int) -> None:
     """Sift a match up from position ``pos`` of the heap that begins at ``start``."""
     while pos > 0:
         parent = (pos - 1) >> 1
@@ -239,24 +239,24 @@ def _sift_up(heaps, start, pos, ref, score):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _sift_down(heaps, start, pos, size, ref, score):  # type: ignore[no-untyped-def]
+def _sift_down(heaps: TopKHeaps, start: Int, pos: Int, size: Int, ref: Int, score: Int) -> None:
     """Sift a match down from position ``pos`` of the heap that begins at ``start``."""
     while True:
         child = 2 * pos + 1
         if child >= size:
             break
-        a, b = start + child, start + child + 1
-        if child + 1 < size and _worse(heaps.score[b], heaps.ref[b], heaps.score[a], heaps.ref[a]):
-            child, a = child + 1, b
-        if not _worse(heaps.score[a], heaps.ref[a], score, ref):
+        worse, right = start + child, start + child + 1
+        if child + 1 < size and _worse(heaps.score[right], heaps.ref[right], heaps.score[worse], heaps.ref[worse]):
+            child, worse = child + 1, right
+        if not _worse(heaps.score[worse], heaps.ref[worse], score, ref):
             break
-        heaps.ref[start + pos], heaps.score[start + pos] = heaps.ref[a], heaps.score[a]
+        heaps.ref[start + pos], heaps.score[start + pos] = heaps.ref[worse], heaps.score[worse]
         pos = child
     heaps.ref[start + pos], heaps.score[start + pos] = ref, score
 
 
 @kernel
-def sort_heap(heaps, event):  # type: ignore[no-untyped-def]
+def sort_heap(heaps: TopKHeaps, event: Int) -> None:
     """Heapsort an event's matches in place, highest score first. An unordered buffer is made a heap first."""
     start = heaps.start[event]
     for pos in range(heaps.size[event] // 2 - 1 if heaps.wanted[event] > MAX_HEAP_SIZE else -1, -1, -1):
@@ -268,7 +268,7 @@ def sort_heap(heaps, event):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def truncate(heaps, event):  # type: ignore[no-untyped-def]
+def truncate(heaps: TopKHeaps, event: Int) -> None:
     """Deduplicate an event's buffer and quickselect its top k. If it has k matches, raise the thresholds."""
     start, wanted = heaps.start[event], heaps.wanted[event]
     size = keep_distinct(heaps, start, heaps.size[event])
@@ -280,7 +280,7 @@ def truncate(heaps, event):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def keep_distinct(heaps, start, size):  # type: ignore[no-untyped-def]
+def keep_distinct(heaps: TopKHeaps, start: Int, size: Int) -> Int:
     """Compact a buffer to the highest score per subscription, with a linear-probing table; return the new size."""
     multi_clause = 0
     for pos in range(start, start + size):
@@ -311,7 +311,7 @@ def keep_distinct(heaps, start, size):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _quickselect(heaps, low, high, middle):  # type: ignore[no-untyped-def]
+def _quickselect(heaps: TopKHeaps, low: Int, high: Int, middle: Int) -> None:
     """Quickselect: put the match of rank ``middle`` at that index, with all better matches before it."""
     while low < high:
         pos = _partition(heaps, low, high, (low + high) >> 1)
@@ -322,7 +322,7 @@ def _quickselect(heaps, low, high, middle):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _partition(heaps, low, high, pivot):  # type: ignore[no-untyped-def]
+def _partition(heaps: TopKHeaps, low: Int, high: Int, pivot: Int) -> Int:
     """Branchless Lomuto partition of ``low`` to ``high``, better matches first; return the pivot's new index.
 
     No two matches are equal. Every element is swapped, because the comparison is unpredictable.
@@ -338,6 +338,6 @@ def _partition(heaps, low, high, pivot):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _swap(heaps, i, j):  # type: ignore[no-untyped-def]
+def _swap(heaps: TopKHeaps, i: Int, j: Int) -> None:
     heaps.ref[i], heaps.ref[j] = heaps.ref[j], heaps.ref[i]
     heaps.score[i], heaps.score[j] = heaps.score[j], heaps.score[i]

@@ -1,4 +1,4 @@
-"""Buffers of hits, and the kernels that score them after the traversal.
+"""The kernels that score hits after the traversal.
 
 A hit is a posting together with the set of events that match it. It stays in that compact form until the chunk's hits
 are sorted (`tocsin.index.engines.block.matching.collect.hit_order`). Only plain events can share a score, so the
@@ -7,23 +7,32 @@ matches of other events are split off here as single matches.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
-from tocsin.index.engines.block.format.layout import MATCH_ALL, NO_MATCH, Int32s, Int64s, UInt64s
+from tocsin.index.engines.block.format.layout import MATCH_ALL, NO_MATCH
 from tocsin.index.engines.block.format.posting_offsets import decode_posting
+from tocsin.index.engines.block.matching.chunks.buffers import ScoreClasses
 from tocsin.index.engines.block.matching.chunks.event_lists import list_events
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import HitBuffer, Hits, SingleMatches
 from tocsin.index.engines.block.matching.evaluation.lazy_rows import derive_for_score
-from tocsin.index.engines.block.matching.evaluation.ordinal_lists import count_ordinals, is_deleted, list_bounds
+from tocsin.index.engines.block.matching.evaluation.ordinal_lists import (
+    OrdinalLists,
+    count_ordinals,
+    is_deleted,
+    list_bounds,
+)
 from tocsin.index.engines.block.matching.evaluation.sparse_events import DENSE, count_hit_events, make_dense
 from tocsin.index.engines.block.matching.scores.score_classes import SPLIT, split_by_score
 from tocsin.index.engines.block.matching.scores.scoring import priority_of, score_posting
-from tocsin.index.engines.block.simd import allocation
-from tocsin.index.engines.block.simd.lanes import any_bit, count_bits, load, splat, store
+from tocsin.index.engines.block.simd.lanes import Lanes, any_bit, count_bits, load, splat, store
 from tocsin.index.engines.block.simd.prefetch import LINE, prefetch
-from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt16s, UInt64s
+from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 MIN_CLASS_EVENTS = 4
 """A hit with at least this many plain events is scored bit-parallel, otherwise one event at a time."""
@@ -33,81 +42,6 @@ _AHEAD = 8
 
 _SCORE_WINDOW = 16
 """An event joins a hit with its score among this many latest hits of the posting, or else starts a new hit."""
-
-
-@bundle
-class HitBuffer(NamedTuple):
-    """The hits that a traversal writes, as parallel arrays.
-
-    Attributes
-    ----------
-    ref, score
-        int32, int64 [hits]: the posting's ref and the score for plain events.
-    is_scored
-        bool [hits]: whether ``score`` is final. Otherwise `score_hits` computes it.
-    posting, word, group
-        int32 [hits]: the posting, its word offset, and the index of its group among the selected groups.
-    clause
-        int32 [hits]: the scoring clause of a general posting, otherwise -1.
-    sparse, mask
-        int64 [hits], uint64 [hits, W]: the events in either form; see
-        `tocsin.index.engines.block.matching.evaluation.sparse_events`.
-    """
-
-    ref: Int32s
-    score: Int64s
-    is_scored: npt.NDArray[np.bool_]
-    posting: Int32s
-    word: Int32s
-    group: Int32s
-    clause: Int32s
-    sparse: Int64s
-    mask: UInt64s
-
-    @classmethod
-    def of(cls, size: int, words: int) -> HitBuffer:
-        """Allocate a buffer for ``size`` hits with masks of ``words`` words."""
-        ref, posting, word, group, clause = (np.empty(size, np.int32) for _ in range(5))
-        score, known, mask = (
-            np.empty(size, np.int64),
-            np.empty(size, np.bool_),
-            allocation.empty((size, words), np.uint64),
-        )
-        return cls(ref, score, known, posting, word, group, clause, np.empty(size, np.int64), mask)
-
-
-@bundle
-class SingleMatches(NamedTuple):
-    """Individual matches as parallel arrays: int32 event, int32 ref and int64 score."""
-
-    event: Int32s
-    ref: Int32s
-    score: Int64s
-
-    @classmethod
-    def of(cls, size: int) -> SingleMatches:
-        """Allocate arrays for ``size`` matches."""
-        return cls(np.empty(size, np.int32), np.empty(size, np.int32), np.empty(size, np.int64))
-
-
-@bundle
-class Hits(NamedTuple):
-    """Scored hits of plain events. The fields are as in `HitBuffer`."""
-
-    ref: Int32s
-    score: Int64s
-    sparse: Int64s
-    mask: UInt64s
-
-    @classmethod
-    def of(cls, size: int, words: int) -> Hits:
-        """Allocate arrays for ``size`` hits with masks of ``words`` words."""
-        ref, score, sparse = np.empty(size, np.int32), np.empty(size, np.int64), np.empty(size, np.int64)
-        return cls(ref, score, sparse, allocation.empty((size, words), np.uint64))
-
-    def grow(self, size: int, capacity: int) -> Hits:
-        """Copy the first ``size`` hits to new arrays with space for at least ``capacity``."""
-        return Hits(*(allocation.grow(array, size, capacity) for array in self))
 
 
 class HitCounts(NamedTuple):
@@ -130,7 +64,7 @@ class HitCounts(NamedTuple):
 
 
 @kernel
-def resolve_hits(n, context, buffer):  # type: ignore[no-untyped-def]
+def resolve_hits(n: Int, context: MatchContext, buffer: HitBuffer) -> None:
     """Gather the refs and plain scores of the first ``n`` hits of a `HitBuffer`.
 
     These are random reads. In a separate loop their cache misses overlap, whereas each would stall the traversal.
@@ -145,7 +79,7 @@ def resolve_hits(n, context, buffer):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def count_hits(lanes, n, context, buffer):  # type: ignore[no-untyped-def]
+def count_hits(lanes: Lanes, n: Int, context: MatchContext, buffer: HitBuffer) -> tuple[Int, Int, Int, Int]:
     """Return the fields of `HitCounts` for the first ``n`` hits, and make the hits that may need scoring dense."""
     plain, unscored, single, total = context.buffers.plain, np.int64(0), np.int64(0), np.int64(0)
     are_plain = _are_plain(lanes, context)
@@ -164,7 +98,9 @@ def count_hits(lanes, n, context, buffer):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def score_hits(lanes, n, context, buffer, hits, size, singles):  # type: ignore[no-untyped-def]
+def score_hits(
+    lanes: Lanes, n: Int, context: MatchContext, buffer: HitBuffer, hits: Hits, size: Int, singles: SingleMatches
+) -> tuple[Int, Int]:
     """Score the first ``n`` hits of a `HitBuffer`.
 
     Plain events are appended to ``hits``, which already has ``size``. All other events are written to ``singles``.
@@ -194,8 +130,8 @@ def score_hits(lanes, n, context, buffer, hits, size, singles):  # type: ignore[
 
 
 @kernel
-def sum_ordinals(refs, size, list_start):  # type: ignore[no-untyped-def]
-    """Return the number of subscriptions, including deleted ones, that ``refs[:size]`` (int32) stand for."""
+def sum_ordinals(refs: Int32s, size: Int, list_start: Int64s) -> Int:
+    """Return the number of subscriptions, including deleted ones, that ``refs[:size]`` stand for."""
     total = np.int64(0)
     for i in range(size):
         total += count_ordinals(refs[i], list_start)
@@ -203,17 +139,19 @@ def sum_ordinals(refs, size, list_start):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def make_all_dense(lanes, hits, size, selections):  # type: ignore[no-untyped-def]
+def make_all_dense(lanes: Lanes, hits: Hits, size: Int, selections: UInt16s) -> None:
     """Convert the first ``size`` hits to the dense representation."""
     for i in range(size):
         make_dense(lanes, hits, i, selections)
 
 
 @kernel
-def expand_hits(lanes, ordinal_lists, hits, size, events, singles, n):  # type: ignore[no-untyped-def]
+def expand_hits(
+    lanes: Lanes, ordinal_lists: OrdinalLists, hits: Hits, size: Int, events: Int64s, singles: SingleMatches, n: Int
+) -> Int:
     """Append the first ``size`` dense hits to ``singles``, which already has ``n`` matches; return its new length.
 
-    ``events`` is int64 [64 W] scratch space.
+    ``events`` is [64 W] scratch space.
     """
     for i in range(size):
         for k in range(list_events(lanes, hits.mask[i], events)):
@@ -222,13 +160,13 @@ def expand_hits(lanes, ordinal_lists, hits, size, events, singles, n):  # type: 
 
 
 @inlined
-def _are_plain(lanes, context):  # type: ignore[no-untyped-def]
+def _are_plain(lanes: Lanes, context: MatchContext) -> Bool:
     """Return whether all events of the chunk are plain."""
     return not any_bit(load(lanes, context.chunk.masks, MATCH_ALL) & ~load(lanes, context.buffers.plain, 0))
 
 
 @inlined
-def _put(event, ref, score, ordinal_lists, singles, n):  # type: ignore[no-untyped-def]
+def _put(event: Int, ref: Int, score: Int, ordinal_lists: OrdinalLists, singles: SingleMatches, n: Int) -> Int:
     """Append an event's match with each live subscription of a ref to ``singles``; return the new length."""
     if ref >= 0:
         singles.event[n], singles.ref[n], singles.score[n] = event, ref, score
@@ -242,26 +180,26 @@ def _put(event, ref, score, ordinal_lists, singles, n):  # type: ignore[no-untyp
 
 
 @inlined
-def _prefetch_programs(i, n, are_plain, context, buffer):  # type: ignore[no-untyped-def]
+def _prefetch_programs(i: Int, n: Int, are_plain: Bool, context: MatchContext, buffer: HitBuffer) -> None:
     """Prefetch the weights and score programs of later hits."""
     scores = context.scores
     near, far = min(i + _AHEAD, n - 1), min(i + 2 * _AHEAD, n - 1)
     if not are_plain:
-        prefetch(context.postings.words, buffer.word[near])  # type: ignore[no-untyped-call]
+        prefetch(context.postings.words, buffer.word[near])
     # Branchless: hits that need no scoring prefetch clause 0, which is already cached.
     later = buffer.clause[far] * np.int64(not (are_plain & buffer.is_scored[far]))
     soon = buffer.clause[near] * np.int64(not (are_plain & buffer.is_scored[near]))
     if later >= 0:
-        prefetch(scores.score_start, later)  # type: ignore[no-untyped-call]
-        prefetch(scores.clause_scoring, later)  # type: ignore[no-untyped-call]
+        prefetch(scores.score_start, later)
+        prefetch(scores.clause_scoring, later)
     if soon >= 0:
         start = scores.score_start[soon]
-        prefetch(scores.score_program, start)  # type: ignore[no-untyped-call]
-        prefetch(scores.score_program, start + LINE)  # type: ignore[no-untyped-call]
+        prefetch(scores.score_program, start)
+        prefetch(scores.score_program, start + LINE)
 
 
 @inlined
-def _keep(lanes, i, plain, buffer, hits, size):  # type: ignore[no-untyped-def]
+def _keep(lanes: Lanes, i: Int, plain: UInt64s, buffer: HitBuffer, hits: Hits, size: Int) -> Int:
     """Copy hit ``i``, restricted to plain events, to index ``size``; return 1, or 0 if it has no plain event."""
     hits.ref[size], hits.score[size], hits.sparse[size] = buffer.ref[i], buffer.score[i], buffer.sparse[i]
     if buffer.sparse[i] != DENSE:
@@ -272,7 +210,7 @@ def _keep(lanes, i, plain, buffer, hits, size):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _split(lanes, i, plain, context, buffer):  # type: ignore[no-untyped-def]
+def _split(lanes: Lanes, i: Int, plain: UInt64s, context: MatchContext, buffer: HitBuffer) -> Bool:
     """Try to partition the plain events of hit ``i`` into score classes; return whether that was done."""
     if buffer.clause[i] < 0:
         return False
@@ -292,7 +230,7 @@ def _split(lanes, i, plain, context, buffer):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _keep_classes(lanes, ref, classes, hits, size):  # type: ignore[no-untyped-def]
+def _keep_classes(lanes: Lanes, ref: Int, classes: ScoreClasses, hits: Hits, size: Int) -> Int:
     """Append each non-empty score class of frame 0 as a hit; return the new number of hits."""
     for c in range(classes.size[0]):
         mask = load(lanes, classes.mask, (0, c))
@@ -304,21 +242,21 @@ def _keep_classes(lanes, ref, classes, hits, size):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _add_event(lanes, ref, event_score, event, hits, begin, size):  # type: ignore[no-untyped-def]
+def _add_event(lanes: Lanes, ref: Int, event_score: Int, event: Int, hits: Hits, begin: Int, size: Int) -> Int:
     """Add an event to a hit with its score among those from ``begin`` on, or append one; return the number of hits."""
-    at = max(begin, size - _SCORE_WINDOW)
-    while at < size and hits.score[at] != event_score:
-        at += 1
-    if at == size:
-        hits.ref[at], hits.score[at], hits.sparse[at] = ref, event_score, DENSE
-        store(splat(lanes, 0), hits.mask, at)
+    hit = max(begin, size - _SCORE_WINDOW)
+    while hit < size and hits.score[hit] != event_score:
+        hit += 1
+    if hit == size:
+        hits.ref[hit], hits.score[hit], hits.sparse[hit] = ref, event_score, DENSE
+        store(splat(lanes, 0), hits.mask, hit)
         size += 1
-    hits.mask[at, event >> 6] |= np.uint64(1) << np.uint64(event & 63)
+    hits.mask[hit, event >> 6] |= np.uint64(1) << np.uint64(event & 63)
     return size
 
 
 @inlined
-def _score(lanes, i, among, context, buffer):  # type: ignore[no-untyped-def]
+def _score(lanes: Lanes, i: Int, among: UInt64s, context: MatchContext, buffer: HitBuffer) -> Int:
     """Score the events of hit ``i`` that are in the mask ``among``; return their number.
 
     The events are written to ``buffers.scored`` and their scores to ``buffers.score``.

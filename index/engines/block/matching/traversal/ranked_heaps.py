@@ -19,12 +19,15 @@ from tocsin.index.engines.block.matching.traversal.heaps import (
     SCORE,
     SEEDED,
     TIE,
+    EventRankings,
+    TopKHeaps,
     keep_distinct,
     raise_threshold,
 )
 from tocsin.index.primitives.jit.addresses import view_int32s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
-from tocsin.index.search.groups import NO_GROUP
+from tocsin.index.search.groups import NO_GROUP, Ranks
 from tocsin.index.search.selection import HAS_SEED, LIMIT, seed_state, slots_for, sort_ranked, tie_key
 
 _FIRST_CUT = 4
@@ -32,7 +35,7 @@ _FIRST_CUT = 4
 
 
 @inlined
-def use_ranks(heaps, ranks):  # type: ignore[no-untyped-def]
+def use_ranks(heaps: TopKHeaps, ranks: Ranks) -> None:
     """Point the heaps to a segment's `tocsin.index.search.groups.Ranks`, which must outlive the chunk."""
     for column in range(ranks.ids.shape[1]):
         heaps.ranking.ids[0, column] = ranks.ids[0, column]
@@ -40,7 +43,7 @@ def use_ranks(heaps, ranks):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def start_ranking(heaps, event, rule, text, ranks):  # type: ignore[no-untyped-def]
+def start_ranking(heaps: TopKHeaps, event: Int, rule: Int64s, text: UInt8s, ranks: Ranks) -> None:
     """Give an event the ranking in a row of `Rules.table`. If the segment has too few groups for k, lower k."""
     ranking, limit = heaps.ranking, rule[LIMIT]
     is_grouped = 0 < limit < heaps.wanted[event] and ranks.groups > 0
@@ -55,7 +58,7 @@ def start_ranking(heaps, event, rule, text, ranks):  # type: ignore[no-untyped-d
 
 
 @inlined
-def is_outranked(ranking, event, ref, score):  # type: ignore[no-untyped-def]
+def is_outranked(ranking: EventRankings, event: Int, ref: Int, score: Int) -> Bool:
     """Return whether a match with at most this score ranks below the last of its full group, or below the k-th."""
     last = FULL_GROUPS
     if ranking.mode[event] & GROUPED:
@@ -69,18 +72,18 @@ def is_outranked(ranking, event, ref, score):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def offer_ranked(heaps, event, ref, score):  # type: ignore[no-untyped-def]
+def offer_ranked(heaps: TopKHeaps, event: Int, ref: Int, score: Int) -> None:
     """Add a match to the buffer of an event with a ranking, if it is competitive."""
     if not is_outranked(heaps.ranking, event, ref, score):
-        at = heaps.start[event] + heaps.size[event]
-        heaps.ref[at], heaps.score[at] = ref, score
+        slot = heaps.start[event] + heaps.size[event]
+        heaps.ref[slot], heaps.score[slot] = ref, score
         heaps.size[event] += 1
         if heaps.size[event] == heaps.ranking.next_cut[event]:
             cut_ranked(heaps, event)
 
 
 @kernel
-def cut_ranked(heaps, event):  # type: ignore[no-untyped-def]
+def cut_ranked(heaps: TopKHeaps, event: Int) -> None:
     """Reduce an event's buffer to its result so far, in order, and raise its thresholds."""
     ranking, start, wanted = heaps.ranking, heaps.start[event], heaps.wanted[event]
     size = keep_distinct(heaps, start, heaps.size[event])
@@ -102,7 +105,7 @@ def cut_ranked(heaps, event):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _admit(heaps, event, ref, score, tie, slots):  # type: ignore[no-untyped-def]
+def _admit(heaps: TopKHeaps, event: Int, ref: Int, score: Int, tie: Int, slots: Int) -> Bool:
     """Count a match in its group, in a table of pairs, and return whether it is within the limit."""
     ranking, table, group = heaps.ranking, heaps.table, _group_of(heaps.ranking, ref)
     if group == NO_GROUP:
@@ -120,12 +123,12 @@ def _admit(heaps, event, ref, score, tie, slots):  # type: ignore[no-untyped-def
 
 
 @inlined
-def _group_of(ranking, ref):  # type: ignore[no-untyped-def]
+def _group_of(ranking: EventRankings, ref: Int) -> Int:
     return np.int64(view_int32s((ranking.group[0], ranking.group[1]))[ref >> 1])
 
 
 @inlined
-def _tie_of(ranking, event, ref):  # type: ignore[no-untyped-def]
+def _tie_of(ranking: EventRankings, event: Int, ref: Int) -> Int:
     if ranking.mode[event] & SEEDED:
         return tie_key(ranking.ids, np.int64(0), np.int64(ref >> 1), ranking.seed[event])
     return np.int64(ref)

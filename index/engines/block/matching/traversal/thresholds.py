@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.engines.block.simd.lanes import load, splat, store
+from tocsin.index.engines.block.simd.lanes import Lanes, load, splat, store
+from tocsin.index.primitives.jit.annotations import Float, Float64s, Int, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 LEVELS = 64
 
 
 @inlined
-def level_of(value, tier_bound):  # type: ignore[no-untyped-def]
+def level_of(value: Float, tier_bound: float) -> Int:
     """Return the level of a threshold or bound within a tier. The mapping is monotonic."""
     if not 0.0 < tier_bound < np.inf:
         return np.int64(0)
@@ -23,8 +24,8 @@ def level_of(value, tier_bound):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def fill_levels(lanes, min_bound, tier_bound, levels):  # type: ignore[no-untyped-def]
-    """Build the cumulative masks ``levels`` (uint64 [LEVELS, W]) from ``min_bound`` (float64 [events]).
+def fill_levels(lanes: Lanes, min_bound: Float64s, tier_bound: float, levels: UInt64s) -> None:
+    """Build the cumulative masks ``levels`` [LEVELS, W] from ``min_bound`` [events].
 
     Events whose threshold exceeds ``tier_bound`` are in no level.
     """

@@ -12,21 +12,36 @@ the k-th score too, but sums the bounds of keys over lists in id order. Here eac
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import LINEAR, NO_MATCH
-from tocsin.index.engines.block.format.posting_offsets import decode_head, decode_posting
+from tocsin.index.engines.block.format.layout import LINEAR, NO_MATCH, PostingArrays
+from tocsin.index.engines.block.format.posting_offsets import DecodedPosting, decode_head, decode_posting
+from tocsin.index.engines.block.matching.chunks.buffers import Buffers
 from tocsin.index.engines.block.matching.chunks.event_bitsets import LONG_GROUP, next_candidate, union_bitsets
 from tocsin.index.engines.block.matching.chunks.event_lists import list_events
 from tocsin.index.engines.block.matching.evaluation.groups import select_tier_groups
 from tocsin.index.engines.block.matching.evaluation.lazy_rows import derive_for_match
-from tocsin.index.engines.block.matching.evaluation.ordinal_lists import first_ref, is_deleted, list_bounds, may_be_live
-from tocsin.index.engines.block.matching.evaluation.posting_eval import MATCHED, evaluate_event, evaluate_mask
+from tocsin.index.engines.block.matching.evaluation.ordinal_lists import (
+    OrdinalLists,
+    first_ref,
+    is_deleted,
+    list_bounds,
+    may_be_live,
+)
+from tocsin.index.engines.block.matching.evaluation.posting_eval import (
+    MATCHED,
+    evaluate_event,
+    evaluate_mask,
+    must_derive,
+)
 from tocsin.index.engines.block.matching.scores.bound_slack import fill_slack, is_exact, slack_signature
 from tocsin.index.engines.block.matching.scores.literal_scores import weight_of
 from tocsin.index.engines.block.matching.scores.scoring import score_posting
 from tocsin.index.engines.block.matching.traversal.heaps import (
     EXACT,
+    TopKHeaps,
     ends_group,
     is_below_min_score,
     offer,
@@ -34,10 +49,14 @@ from tocsin.index.engines.block.matching.traversal.heaps import (
 )
 from tocsin.index.engines.block.matching.traversal.ranked_heaps import is_outranked, offer_ranked
 from tocsin.index.engines.block.matching.traversal.thresholds import fill_levels, level_of
-from tocsin.index.engines.block.simd.lanes import load, splat, store
+from tocsin.index.engines.block.simd.lanes import Lanes, load, splat, store
 from tocsin.index.engines.block.simd.prefetch import prefetch
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.values import SCORE_SCALE
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 SCALAR_EVENTS = 4
 """A group that at most this many events reach is evaluated one event at a time. For a long group the limit is 1."""
@@ -50,13 +69,13 @@ _SKIP_STRIDE = 64
 
 
 @kernel
-def find_top_k(lanes, context, min_scores, touched, heaps):  # type: ignore[no-untyped-def]
+def find_top_k(lanes: Lanes, context: MatchContext, min_scores: Int64s, touched: Int, heaps: TopKHeaps) -> None:
     """Collect the top-k matches of each event of a chunk in ``heaps``, tier by tier.
 
     Parameters
     ----------
     min_scores
-        int64 [events]: the initial minimum competitive scores.
+        [events]: the initial minimum competitive scores.
     touched
         The number of touched predicates.
     """
@@ -79,10 +98,10 @@ def find_top_k(lanes, context, min_scores, touched, heaps):  # type: ignore[no-u
 
 
 @kernel
-def mask_competitive(heaps, bound, masks):  # type: ignore[no-untyped-def]
+def mask_competitive(heaps: TopKHeaps, bound: float, masks: UInt64s) -> Bool:
     """Mask the events for which a tier with this bound is competitive; return whether there are any.
 
-    ``masks`` is uint64 [2, W]. Row 0 gets all such events, and row 1 those for which it is competitive without slack.
+    ``masks`` is [2, W]. Row 0 gets all such events, and row 1 those for which it is competitive without slack.
     """
     masks[:] = 0
     any_event = False
@@ -97,57 +116,77 @@ def mask_competitive(heaps, bound, masks):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def scan_tier(lanes, context, groups, tier_bound, heaps):  # type: ignore[no-untyped-def]
+def scan_tier(lanes: Lanes, context: MatchContext, groups: Int, tier_bound: float, heaps: TopKHeaps) -> None:
     """Scan the ``groups`` selected groups of a tier and offer their matches to the top-k heaps."""
     postings = context.postings
     buffers = context.buffers
     # A group's first posting has its highest bound, and the lowest ref for that bound. Its signature covers all of its
     # postings. So an event that these rule out can skip the group. A stale level has extra events, but misses none.
-    for at in range(groups):
-        group = buffers.group_ids[at]
-        p = buffers.group_rows[at]
-        q = postings.group_second[group]
+    for group_pos in range(groups):
+        group = buffers.group_ids[group_pos]
+        access = buffers.group_rows[group_pos]
+        secondary = postings.group_second[group]
         word = np.int64(postings.group_word[group])
         posting = np.int64(postings.group_record[group])
         stop = postings.group_record[group + 1]
-        _prefetch_groups(at, groups, context.chunk.masks, postings, buffers)
-        if at % _REFRESH_GROUPS == 0:
+        _prefetch_groups(group_pos, groups, context.chunk.masks, postings, buffers)
+        if group_pos % _REFRESH_GROUPS == 0:
             fill_levels(lanes, heaps.min_bound[: heaps.events[0]], tier_bound, buffers.levels)
         competitive = buffers.levels[level_of(postings.record_bound[posting], tier_bound)]
         n = _fill_candidates(
-            lanes, context.chunk.masks, p, q, competitive, heaps, group, postings, buffers.candidates, buffers.selected
+            lanes,
+            context.chunk.masks,
+            access,
+            secondary,
+            competitive,
+            heaps,
+            group,
+            postings,
+            buffers.candidates,
+            buffers.selected,
         )
         buffers.gathered.group[0] += 1
         if n > (1 if stop - posting >= LONG_GROUP else SCALAR_EVENTS):
-            _scan_dense(lanes, p, q, posting, stop, word, n, tier_bound, context, heaps)
+            _scan_dense(lanes, access, secondary, posting, stop, word, n, tier_bound, context, heaps)
             continue
         for i in range(n):
-            _scan_scalar(buffers.selected[i], p, q, posting, stop, word, context, heaps)
+            _scan_scalar(buffers.selected[i], access, secondary, posting, stop, word, context, heaps)
 
 
 @inlined
-def _prefetch_groups(at, groups, masks, postings, buffers):  # type: ignore[no-untyped-def]
+def _prefetch_groups(group_pos: Int, groups: Int, masks: UInt64s, postings: PostingArrays, buffers: Buffers) -> None:
     """Prefetch the first posting of the next group and the masks of the group after it."""
     last = groups - 1
-    group = buffers.group_ids[min(at + 1, last)]
-    later = buffers.group_ids[min(at + 2, last)]
-    prefetch(masks, buffers.group_rows[min(at + 2, last)])  # type: ignore[no-untyped-call]
-    prefetch(masks, postings.group_second[later])  # type: ignore[no-untyped-call]
+    group = buffers.group_ids[min(group_pos + 1, last)]
+    later = buffers.group_ids[min(group_pos + 2, last)]
+    prefetch(masks, buffers.group_rows[min(group_pos + 2, last)])
+    prefetch(masks, postings.group_second[later])
     posting = postings.group_record[group]
-    prefetch(postings.record_bound, posting)  # type: ignore[no-untyped-call]
-    prefetch(postings.record_owner, posting)  # type: ignore[no-untyped-call]
-    prefetch(postings.record_head, posting)  # type: ignore[no-untyped-call]
-    prefetch(postings.record_marks, posting)  # type: ignore[no-untyped-call]
-    prefetch(postings.words, postings.group_word[group])  # type: ignore[no-untyped-call]
+    prefetch(postings.record_bound, posting)
+    prefetch(postings.record_owner, posting)
+    prefetch(postings.record_head, posting)
+    prefetch(postings.record_marks, posting)
+    prefetch(postings.words, postings.group_word[group])
 
 
 @inlined
-def _fill_candidates(lanes, masks, p, q, competitive, heaps, group, postings, candidates, selected):  # type: ignore[no-untyped-def]
+def _fill_candidates(
+    lanes: Lanes,
+    masks: UInt64s,
+    access: Int,
+    secondary: Int,
+    competitive: UInt64s,
+    heaps: TopKHeaps,
+    group: Int,
+    postings: PostingArrays,
+    candidates: UInt64s,
+    selected: Int64s,
+) -> Int:
     """Find the events that reach a group and for which its first bound and signature are competitive.
 
-    Write them to ``candidates`` (uint64 [W]) and ``selected`` (int64 [64 W]), and return their number.
+    Write them to ``candidates`` [W] and ``selected`` [64 W], and return their number.
     """
-    store(load(lanes, masks, p) & load(lanes, masks, q) & load(lanes, competitive, 0), candidates, 0)
+    store(load(lanes, masks, access) & load(lanes, masks, secondary) & load(lanes, competitive, 0), candidates, 0)
     posting = postings.group_record[group]
     signature = postings.group_marks[group]
     n = _keep_competitive(
@@ -160,13 +199,15 @@ def _fill_candidates(lanes, masks, p, q, competitive, heaps, group, postings, ca
 
 
 @inlined
-def _scan_scalar(event, p, q, posting, stop, word, context, heaps):  # type: ignore[no-untyped-def]
+def _scan_scalar(
+    event: Int, access: Int, secondary: Int, posting: Int, stop: Int, word: Int, context: MatchContext, heaps: TopKHeaps
+) -> None:
     """Scan a group for one event until the bounds are no longer competitive."""
     chunk = context.chunk
     postings = context.postings
     buffers = context.buffers
     min_bound, tie_ref = heaps.min_bound[event], heaps.tie_ref[event]
-    a, b = _access_weights(event, p, q, context, heaps)
+    access_weight, secondary_weight = _access_weights(event, access, secondary, context, heaps)
     is_ranked = heaps.ranking.mode[event] != 0 and is_exact(heaps.slack, event)
     # `word` is the offset of `posting`. Only stored bounds and refs are sorted, so only they can end the group; other
     # tests skip single postings. Each pass advances, or derives a lazy predicate, which happens once for each chunk.
@@ -182,25 +223,37 @@ def _scan_scalar(event, p, q, posting, stop, word, context, heaps):  # type: ign
             )
             if posting == stop:
                 break
-        at = decode_posting(posting, p, q, word, postings)
-        if _is_below_min_score(event, at, heaps, postings) or (
-            at.kind == LINEAR and min_bound > _refined_bound(at, a, b, postings, buffers)
+        decoded = decode_posting(posting, access, secondary, word, postings)
+        if _is_below_min_score(event, decoded, heaps, postings) or (
+            decoded.kind == LINEAR
+            and min_bound > _refined_bound(decoded, access_weight, secondary_weight, postings, buffers)
         ):
-            posting, word = posting + 1, at.tail
+            posting, word = posting + 1, decoded.tail
             continue
-        outcome = evaluate_event(event, postings.words, at.begin, at.end, chunk, buffers)
-        if outcome >= 0:
-            derive_for_match(outcome, at.begin, at.end, context)
+        outcome = evaluate_event(event, postings.words, decoded.begin, decoded.end, chunk, buffers)
+        if must_derive(outcome):
+            derive_for_match(outcome, decoded.begin, decoded.end, context)
             continue
         if outcome == MATCHED and may_be_live(postings.record_owner[posting], context.ordinal_lists):
             buffers.scored[0] = event
-            _offer(1, at, context, heaps)
+            _offer(1, decoded, context, heaps)
             min_bound, tie_ref = heaps.min_bound[event], heaps.tie_ref[event]
-        posting, word = posting + 1, at.tail
+        posting, word = posting + 1, decoded.tail
 
 
 @inlined
-def _scan_dense(lanes, p, q, posting, stop, word, n, tier_bound, context, heaps):  # type: ignore[no-untyped-def]
+def _scan_dense(
+    lanes: Lanes,
+    access: Int,
+    secondary: Int,
+    posting: Int,
+    stop: Int,
+    word: Int,
+    n: Int,
+    tier_bound: float,
+    context: MatchContext,
+    heaps: TopKHeaps,
+) -> None:
     """Scan a group bit-parallel for ``n`` events until the bounds are not competitive for any of them."""
     chunk = context.chunk
     postings = context.postings
@@ -216,15 +269,15 @@ def _scan_dense(lanes, p, q, posting, stop, word, n, tier_bound, context, heaps)
             posting, word = next_candidate(posting, end, word, postings.record_head, postings.words, union_bitset)
             if posting == end:
                 continue
-        at = decode_posting(posting, p, q, word, postings)
-        if _is_below_min_score(weakest, at, heaps, postings) and not _is_competitive(
-            buffers.selected, n, at, heaps, postings
+        decoded = decode_posting(posting, access, secondary, word, postings)
+        if _is_below_min_score(weakest, decoded, heaps, postings) and not _is_competitive(
+            buffers.selected, n, decoded, heaps, postings
         ):
-            posting, word = posting + 1, at.tail
+            posting, word = posting + 1, decoded.tail
             continue
-        outcome = evaluate_mask(lanes, postings.words, at.begin, at.end, n, chunk, buffers)
-        if outcome >= 0:
-            derive_for_match(outcome, at.begin, at.end, context)
+        outcome = evaluate_mask(lanes, postings.words, decoded.begin, decoded.end, n, chunk, buffers)
+        if must_derive(outcome):
+            derive_for_match(outcome, decoded.begin, decoded.end, context)
             continue
         if outcome == MATCHED and may_be_live(postings.record_owner[posting], context.ordinal_lists):
             min_bound, tie_ref = heaps.min_bound[weakest], heaps.tie_ref[weakest]
@@ -233,30 +286,34 @@ def _scan_dense(lanes, p, q, posting, stop, word, n, tier_bound, context, heaps)
             matched = list_events(lanes, buffers.scratch.mask, buffers.scored)
             _offer(
                 _keep_competitive(buffers.scored, matched, posting, postings.record_marks[posting], heaps, postings),
-                at,
+                decoded,
                 context,
                 heaps,
             )
             if min_bound != heaps.min_bound[weakest] or tie_ref != heaps.tie_ref[weakest]:
                 weakest = _weakest_event(heaps, buffers.selected, n)
-        posting, word = posting + 1, at.tail
+        posting, word = posting + 1, decoded.tail
 
 
 @inlined
-def _is_competitive(selected, n, at, heaps, postings):  # type: ignore[no-untyped-def]
-    """Return whether a posting's bound and signature are competitive for any event in ``selected[:n]`` (int64)."""
+def _is_competitive(
+    selected: Int64s, n: Int, decoded: DecodedPosting, heaps: TopKHeaps, postings: PostingArrays
+) -> Bool:
+    """Return whether a posting's bound and signature are competitive for any event in ``selected[:n]``."""
     for i in range(n):
         event = selected[i]
         if not _ends_group(
-            heaps.min_bound[event], heaps.tie_ref[event], at.posting, postings
-        ) and not _is_below_min_score(event, at, heaps, postings):
+            heaps.min_bound[event], heaps.tie_ref[event], decoded.posting, postings
+        ) and not _is_below_min_score(event, decoded, heaps, postings):
             return True
     return False
 
 
 @inlined
-def _keep_competitive(events, n, posting, signature, heaps, postings):  # type: ignore[no-untyped-def]
-    """Compact ``events[:n]`` (int64), branchlessly, to those for which a posting is competitive; return the count."""
+def _keep_competitive(
+    events: Int64s, n: Int, posting: Int, signature: np.uint16, heaps: TopKHeaps, postings: PostingArrays
+) -> Int:
+    """Compact ``events[:n]``, branchlessly, to those for which a posting is competitive; return the count."""
     bound = np.float64(postings.record_bound[posting])
     ref = first_ref(postings.record_owner[posting], postings)
     unterminated = keep = np.int64(0)
@@ -270,20 +327,20 @@ def _keep_competitive(events, n, posting, signature, heaps, postings):  # type: 
 
 
 @inlined
-def _offer(n, at, context, heaps):  # type: ignore[no-untyped-def]
+def _offer(n: Int, decoded: DecodedPosting, context: MatchContext, heaps: TopKHeaps) -> None:
     """Score a posting for the matching events ``buffers.scored[:n]`` and offer it to their heaps."""
     events = context.buffers.scored
     score = context.buffers.score
-    ref = context.postings.record_owner[at.posting]
+    ref = context.postings.record_owner[decoded.posting]
     if n:
-        score_posting(n, at, context)
+        score_posting(n, decoded, context)
     for k in range(n):
         if np.float64(score[k]) >= heaps.min_score[events[k]] and score[k] != NO_MATCH:
             _offer_ordinals(heaps, events[k], ref, score[k], context.ordinal_lists)
 
 
 @inlined
-def _offer_ordinals(heaps, event, ref, score, ordinal_lists):  # type: ignore[no-untyped-def]
+def _offer_ordinals(heaps: TopKHeaps, event: Int, ref: Int, score: Int, ordinal_lists: OrdinalLists) -> None:
     """Offer an event's match with each live subscription of a ref, stopping once a list's ordinals lose the tie."""
     if ref >= 0:
         _offer_one(heaps, event, ref, score)
@@ -300,7 +357,7 @@ def _offer_ordinals(heaps, event, ref, score, ordinal_lists):  # type: ignore[no
 
 
 @inlined
-def _offer_one(heaps, event, ref, score):  # type: ignore[no-untyped-def]
+def _offer_one(heaps: TopKHeaps, event: Int, ref: Int, score: Int) -> None:
     if heaps.ranking.mode[event]:
         offer_ranked(heaps, event, ref, score)
     else:
@@ -308,7 +365,9 @@ def _offer_one(heaps, event, ref, score):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _skip_outranked(event, posting, stop, word, postings, heaps):  # type: ignore[no-untyped-def]
+def _skip_outranked(
+    event: Int, posting: Int, stop: Int, word: Int, postings: PostingArrays, heaps: TopKHeaps
+) -> tuple[Int, Int]:
     """Skip the postings that an event's groups or seed leave no chance; return the next one and its word offset.
 
     The event must have no slack, so that a bound is the highest score. Postings that end the group are not skipped.
@@ -325,33 +384,44 @@ def _skip_outranked(event, posting, stop, word, postings, heaps):  # type: ignor
 
 
 @inlined
-def _access_weights(event, p, q, context, heaps):  # type: ignore[no-untyped-def]
-    """Return the event's weights for p and q, or NaN for an event with slack, whose bound cannot be refined."""
+def _access_weights(
+    event: Int, access: Int, secondary: Int, context: MatchContext, heaps: TopKHeaps
+) -> tuple[float, float]:
+    """Return the event's weights for a group's two predicates, or NaN if it has slack, which forbids refining."""
     if context.entries.plain[event]:
         return 1.0, 1.0
     if not is_exact(heaps.slack, event):
         return np.nan, np.nan
     attribute = context.postings.row_attribute
     weight = context.buffers.weight
-    a = weight[attribute[p], event] if p < len(attribute) and attribute[p] >= 0 else 1.0
-    b = weight[attribute[q], event] if q < len(attribute) and attribute[q] >= 0 else 1.0
-    return a, b
+    access_weight = weight[attribute[access], event] if access < len(attribute) and attribute[access] >= 0 else 1.0
+    secondary_weight = (
+        weight[attribute[secondary], event] if secondary < len(attribute) and attribute[secondary] >= 0 else 1.0
+    )
+    return access_weight, secondary_weight
 
 
 @inlined
-def _refined_bound(at, a, b, postings, buffers):  # type: ignore[no-untyped-def]
-    """Return a posting's bound, tightened with the event's weights ``a`` and ``b`` for p and q.
+def _refined_bound(
+    decoded: DecodedPosting, access_weight: float, secondary_weight: float, postings: PostingArrays, buffers: Buffers
+) -> float:
+    """Return a posting's bound, tightened with the event's weights for its access and secondary predicates.
 
     One unit is added for the rounding of the two terms. A NaN weight gives NaN, which never causes a skip.
     """
-    wp = weight_of(at.end, postings, buffers)
-    wq = weight_of(at.end + 1, postings, buffers)
-    saved = max(wp, 0.0) - wp * a + max(wq, 0.0) - wq * b
-    return np.float64(postings.record_bound[at.posting]) - saved * SCORE_SCALE + 1.0
+    access_factor = weight_of(decoded.end, postings, buffers)
+    secondary_factor = weight_of(decoded.end + 1, postings, buffers)
+    saved = (
+        max(access_factor, 0.0)
+        - access_factor * access_weight
+        + max(secondary_factor, 0.0)
+        - secondary_factor * secondary_weight
+    )
+    return np.float64(postings.record_bound[decoded.posting]) - saved * SCORE_SCALE + 1.0
 
 
 @inlined
-def _ends_group(min_bound, tie_ref, posting, postings):  # type: ignore[no-untyped-def]
+def _ends_group(min_bound: float, tie_ref: Int, posting: Int, postings: PostingArrays) -> Bool:
     """Apply `ends_group` to a posting."""
     return ends_group(
         min_bound,
@@ -362,16 +432,16 @@ def _ends_group(min_bound, tie_ref, posting, postings):  # type: ignore[no-untyp
 
 
 @inlined
-def _is_below_min_score(event, at, heaps, postings):  # type: ignore[no-untyped-def]
+def _is_below_min_score(event: Int, decoded: DecodedPosting, heaps: TopKHeaps, postings: PostingArrays) -> Bool:
     """Apply `is_below_min_score` to a `DecodedPosting`."""
     return is_below_min_score(
-        heaps, event, np.float64(postings.record_bound[at.posting]), postings.record_marks[at.posting]
+        heaps, event, np.float64(postings.record_bound[decoded.posting]), postings.record_marks[decoded.posting]
     )
 
 
 @inlined
-def _weakest_event(heaps, selected, n):  # type: ignore[no-untyped-def]
-    """Return the event in ``selected[:n]`` (int64) with the lowest threshold, which is the last to terminate."""
+def _weakest_event(heaps: TopKHeaps, selected: Int64s, n: Int) -> Int:
+    """Return the event in ``selected[:n]`` with the lowest threshold, which is the last to terminate."""
     weakest = selected[0]
     for i in range(1, n):
         event = selected[i]

@@ -14,14 +14,13 @@ import numpy as np
 
 from tocsin.index.contract.score_frames import ScoreFrames
 from tocsin.index.engines.block.format.layout import (
-    Int32s,
     PostingArrays,
     PredicateArrays,
     PredicateOffsets,
     ScoreArrays,
     Sizes,
-    UInt32s,
 )
+from tocsin.index.engines.block.matching.chunks.buffers import PROGRESS, Buffers, GatheredCells, ScoreClasses, Scratch
 from tocsin.index.engines.block.matching.chunks.entries import EventTerms
 from tocsin.index.engines.block.matching.chunks.event_bitsets import (
     BITSET_BITS,
@@ -31,15 +30,13 @@ from tocsin.index.engines.block.matching.chunks.event_bitsets import (
 )
 from tocsin.index.engines.block.matching.chunks.masks import Chunk
 from tocsin.index.engines.block.matching.chunks.range_tables import LOOKUP_SLOTS, RangeTables
+from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists
-from tocsin.index.engines.block.matching.evaluation.posting_eval import GatheredCells, Scratch
 from tocsin.index.engines.block.matching.evaluation.sparse_events import allocate_selections
-from tocsin.index.engines.block.matching.scores.score_classes import ScoreClasses
 from tocsin.index.engines.block.matching.sorting.radix_sort import MAX_RADIX
-from tocsin.index.engines.block.matching.traversal.buffers import PROGRESS, Buffers
-from tocsin.index.engines.block.matching.traversal.context import MatchContext
 from tocsin.index.engines.block.matching.traversal.thresholds import LEVELS
 from tocsin.index.engines.block.simd import allocation
+from tocsin.index.primitives.jit.annotations import Int32s, UInt32s
 from tocsin.index.primitives.jit.prepared import prepared
 
 _FIRST_NEEDS = (256, 1024, 16, 1024)

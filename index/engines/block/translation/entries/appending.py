@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
-from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, KEY_BYTES, NOT_SEARCHED, TERMS, reserve
+from tocsin.index.engines.block.matching.chunks.translated_block import (
+    ENTRIES,
+    KEY_BYTES,
+    NOT_SEARCHED,
+    TERMS,
+    TranslatedBlock,
+    reserve,
+)
+from tocsin.index.primitives.columns.byte_rows import Offsets
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import copy_bytes
 
@@ -11,7 +20,7 @@ NO_SPACE, DECLINED, DONE = -1, -2, 0
 
 
 @inlined
-def append_term(attribute, key_stop, translated):  # type: ignore[no-untyped-def]
+def append_term(attribute: Int, key_stop: Int, translated: TranslatedBlock) -> None:
     """Append a term whose key has been written behind the others. It has yet to be looked up."""
     term = translated.size[TERMS]
     translated.attribute[term], translated.key_offsets[term + 1] = attribute, key_stop
@@ -21,7 +30,7 @@ def append_term(attribute, key_stop, translated):  # type: ignore[no-untyped-def
 
 
 @inlined
-def copy_term(attribute, keys, offsets, row, translated):  # type: ignore[no-untyped-def]
+def copy_term(attribute: Int, keys: UInt8s, offsets: Offsets, row: Int, translated: TranslatedBlock) -> None:
     """Append a term. One whose attribute is -1 gets no key."""
     stop = offsets[row + 1] if attribute >= 0 else offsets[row]
     append_term(
@@ -30,7 +39,7 @@ def copy_term(attribute, keys, offsets, row, translated):  # type: ignore[no-unt
 
 
 @kernel
-def append_number(attribute, kind, content, translated):  # type: ignore[no-untyped-def]
+def append_number(attribute: Int, kind: Int, content: Int, translated: TranslatedBlock) -> Bool:
     """Append the term of a type letter and 64 bits. Return whether there was space."""
     if not (reserve(translated, TERMS, 1) & reserve(translated, KEY_BYTES, 9)):
         return False
@@ -43,14 +52,16 @@ def append_number(attribute, kind, content, translated):  # type: ignore[no-unty
 
 
 @inlined
-def log_entry(event, term, weight, translated):  # type: ignore[no-untyped-def]
+def log_entry(event: Int, term: Int, weight: float, translated: TranslatedBlock) -> None:
     """Give an event a term."""
     n, translated.size[ENTRIES] = translated.size[ENTRIES], translated.size[ENTRIES] + 1
     translated.log_event[n], translated.log_term[n], translated.log_weight[n] = event, term, weight
 
 
 @inlined
-def log_derived(event, term, weight, first, row_entry, translated):  # type: ignore[no-untyped-def]
+def log_derived(
+    event: Int, term: Int, weight: float, first: Int, row_entry: Int32s, translated: TranslatedBlock
+) -> None:
     """Give an event a term. If one of its entries from ``first`` on has an equal one, that keeps the larger weight."""
     row = translated.term_row[term]
     if row and has_row(row, translated, first, translated.size[ENTRIES], row_entry):
@@ -61,7 +72,7 @@ def log_derived(event, term, weight, first, row_entry, translated):  # type: ign
 
 
 @inlined
-def has_row(row, translated, first, stop, row_entry):  # type: ignore[no-untyped-def]
+def has_row(row: Int, translated: TranslatedBlock, first: Int, stop: Int, row_entry: Int32s) -> Bool:
     """Return whether one of the entries ``first`` to ``stop`` of the log sets a predicate.
 
     If one does, ``row_entry[row]`` must be such an entry. As in a sparse set, it can hold anything otherwise.
@@ -74,7 +85,7 @@ def has_row(row, translated, first, stop, row_entry):  # type: ignore[no-untyped
 
 
 @kernel
-def add_truth(event, row, first, row_entry, translated):  # type: ignore[no-untyped-def]
+def add_truth(event: Int, row: Int, first: Int, row_entry: Int32s, translated: TranslatedBlock) -> Bool:
     """Give an event a term that sets a predicate, unless one of its entries from ``first`` on does so.
 
     Return whether there was space.

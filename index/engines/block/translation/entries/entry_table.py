@@ -6,9 +6,15 @@ of an attribute. Attributes are given by their ordinals, and ``ordinal`` has tha
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Int, Int32s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.events.block_arrays import BlockArrays
 
 SLOTS_PER_ENTRY = 2
 
@@ -18,8 +24,8 @@ _MULTIPLIER = 2654435769
 
 
 @kernel
-def fill_slots(block, events, ordinal, slots):  # type: ignore[no-untyped-def]
-    """Write the tables of a block with this many events to ``slots`` (int32)."""
+def fill_slots(block: BlockArrays, events: Int, ordinal: Int32s, slots: Int32s) -> None:
+    """Write the tables of a block with this many events to ``slots``."""
     slots[: SLOTS_PER_ENTRY * block.offsets[events]] = _EMPTY
     for event in range(events):
         previous = np.int64(-1)
@@ -31,7 +37,7 @@ def fill_slots(block, events, ordinal, slots):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def find_entries(block, ordinal, slots, event, attribute):  # type: ignore[no-untyped-def]
+def find_entries(block: BlockArrays, ordinal: Int32s, slots: Int32s, event: Int, attribute: Int) -> tuple[Int, Int]:
     """Return the range of an event's entries of an attribute."""
     end = block.offsets[event + 1]
     if block.offsets[event] == end:
@@ -51,7 +57,7 @@ def find_entries(block, ordinal, slots, event, attribute):  # type: ignore[no-un
 
 
 @inlined
-def _find_slot(block, ordinal, slots, event, attribute):  # type: ignore[no-untyped-def]
+def _find_slot(block: BlockArrays, ordinal: Int32s, slots: Int32s, event: Int, attribute: Int) -> Int:
     """Return an attribute's slot, or else an empty one. The event must have entries."""
     first, stop = SLOTS_PER_ENTRY * block.offsets[event], SLOTS_PER_ENTRY * block.offsets[event + 1]
     slot = first + ((np.int64(attribute) * _MULTIPLIER & 0xFFFFFFFF) * (stop - first) >> 32)
@@ -61,5 +67,5 @@ def _find_slot(block, ordinal, slots, event, attribute):  # type: ignore[no-unty
 
 
 @inlined
-def _attribute_of(block, ordinal, entry):  # type: ignore[no-untyped-def]
+def _attribute_of(block: BlockArrays, ordinal: Int32s, entry: Int) -> Int:
     return np.int64(ordinal[block.term_attribute[block.term[entry]]])

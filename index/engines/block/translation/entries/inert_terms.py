@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import Int32s, PredicateArrays
+from tocsin.index.engines.block.format.layout import PredicateArrays
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
 from tocsin.index.primitives.jit.kernel import bundle, inlined
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 
 _LAST_CELL = np.iinfo(np.int32).max
 
@@ -35,7 +39,7 @@ NO_CELL_BOUNDS = CellBounds(np.zeros(0, np.int32), np.zeros(0, np.int32))
 
 
 @inlined
-def is_inert(bounds, term, translated):  # type: ignore[no-untyped-def]
+def is_inert(bounds: CellBounds, term: Int, translated: TranslatedBlock) -> Bool:
     """Return whether a term that has been looked up and searched for needles can make no predicate true."""
     if translated.term_row[term] or translated.exists_row[term] or translated.term_axis[term] >= 0:
         return False

@@ -11,18 +11,20 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Bools, Float64s, Int32s, Int64s
 from tocsin.index.engines.block.translation.entries.appending import DECLINED
 from tocsin.index.engines.block.translation.entries.entry_table import find_entries
 from tocsin.index.engines.block.translation.functions.arithmetic import (
     FOUND,
+    Formulas,
     Instruction,
+    Stack,
     inputs_of,
     run_formula,
     split_formula,
 )
 from tocsin.index.engines.block.translation.functions.formula_table import MAX_STEPS, FormulaTable
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Results
+from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.column import Entries
 from tocsin.index.events.derivations import Family
 from tocsin.index.events.event_block import EventBlock
@@ -31,6 +33,7 @@ from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.memory_budget import charge
 from tocsin.index.primitives.columns.slices import slice_indices
 from tocsin.index.primitives.columns.value_rows import number_rows
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 MAX_MEMBERS = 64
@@ -134,8 +137,18 @@ class FormulaBatches:
 
 
 @kernel
-def _run_requests(formulas, start, block, ordinal, slots, stack, event, formula, found):  # type: ignore[no-untyped-def]
-    """Run each ``formula`` on the source values of its ``event`` (both int64); return the space that is needed."""
+def _run_requests(
+    formulas: Formulas,
+    start: Int64s,
+    block: BlockArrays,
+    ordinal: Int32s,
+    slots: Int32s,
+    stack: Stack,
+    event: Int64s,
+    formula: Int64s,
+    found: _Found,
+) -> int:
+    """Run each ``formula`` on the source values of its ``event``; return the space that is needed."""
     count = np.int64(0)
     for request in range(len(event)):
         own, first, stop = event[request], start[formula[request]], start[formula[request] + 1]
@@ -154,11 +167,11 @@ def _run_requests(formulas, start, block, ordinal, slots, stack, event, formula,
             choice, choices = choice + 1, max(choices, met)
             if choice == choices:
                 entry, choice, choices = entry + 1, np.int64(0), np.int64(1)
-    return count
+    return count  # type: ignore[return-value]
 
 
 @inlined
-def _add_result(request, weight, stack, begin, count, found):  # type: ignore[no-untyped-def]
+def _add_result(request: Int, weight: float, stack: Stack, begin: Int, count: Int, found: _Found) -> Int:
     """Append the result on the stack, unless one from ``begin`` on equals it; that keeps the larger weight."""
     if count >= len(found.request):
         return count + 1

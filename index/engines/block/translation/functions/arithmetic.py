@@ -12,14 +12,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Bools, Float64s, Int32s, Int64s
 from tocsin.index.engines.block.matching.chunks.term_lookup import read_content
+from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, append_number
 from tocsin.index.engines.block.translation.entries.entry_table import find_entries
 from tocsin.index.events import derived_numbers
+from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.derived_numbers import CODES, LAST_BINARY, WHOLE, apply_binary, apply_unary
 from tocsin.index.events.encoding import DOUBLE, INTEGER
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 from tocsin.schemas.functions.pairs import MAX_PAIRS
 from tocsin.schemas.semantics.logic.attribute_names import Derivation, fields_prefix, parse_derivation
@@ -103,7 +105,17 @@ class Stack(NamedTuple):
 
 
 @kernel
-def append_results(formulas, first, stop, attribute, block, event, source, stack, translated):  # type: ignore[no-untyped-def]
+def append_results(
+    formulas: Formulas,
+    first: Int,
+    stop: Int,
+    attribute: Int,
+    block: BlockArrays,
+    event: Int,
+    source: Int,
+    stack: Stack,
+    translated: TranslatedBlock,
+) -> Int:
     """Run a program with each choice of its later operands, append the results, and return a status."""
     ordinal, slots, choice, choices = translated.ordinal, translated.sort_order, np.int64(0), np.int64(1)
     while choice < choices:
@@ -118,7 +130,18 @@ def append_results(formulas, first, stop, attribute, block, event, source, stack
 
 
 @kernel
-def run_formula(formulas, first, stop, block, ordinal, slots, event, source, choice, stack):  # type: ignore[no-untyped-def]
+def run_formula(
+    formulas: Formulas,
+    first: Int,
+    stop: Int,
+    block: BlockArrays,
+    ordinal: Int32s,
+    slots: Int32s,
+    event: Int,
+    source: Int,
+    choice: Int,
+    stack: Stack,
+) -> tuple[Int, Int]:
     """Run a program on the term ``source`` of an event, and on one ``choice`` of the values of its later operands.
 
     Return a status, which is `FOUND` if the result is on the stack, and the number of choices for the operands that it

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.events.block_arrays import ARRAY, END, NULL
+from tocsin.index.events.block_arrays import ARRAY, END, NULL, Nodes
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _CLOCK, _ITEMS, _DEPTH = TALLY = range(3)
@@ -12,8 +13,8 @@ _CLOCK, _ITEMS, _DEPTH = TALLY = range(3)
 
 
 @kernel
-def tally_items(nodes, event, ordinal, clock, tally):  # type: ignore[no-untyped-def]
-    """Count the items at each path that an event has. ``ordinal`` (int32) maps the block's names to rows of ``tally``.
+def tally_items(nodes: Nodes, event: Int, ordinal: Int32s, clock: Int, tally: Int64s) -> None:
+    """Count the items at each path that an event has. ``ordinal`` maps the block's names to rows of ``tally``.
 
     An item is a member of an outermost array, or a field that is neither an array nor null.
     """
@@ -29,6 +30,6 @@ def tally_items(nodes, event, ordinal, clock, tally):  # type: ignore[no-untyped
 
 
 @inlined
-def read_count(path, clock, tally):  # type: ignore[no-untyped-def]
+def read_count(path: Int, clock: Int, tally: Int64s) -> Int:
     """Return the count at a path, for the event that `tally_items` has seen with this ``clock``."""
     return tally[path, _ITEMS] if tally[path, _CLOCK] == clock else np.int64(0)

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES
 from tocsin.schemas.functions.record_types import TYPE, TYPED
 from tocsin.schemas.functions.structure import METADATA
+
+if TYPE_CHECKING:
+    from tocsin.index.events.block_arrays import BlockArrays
 
 _DOT, _DOLLAR = b".$"
 
@@ -16,7 +22,7 @@ _TYPE, _TYPED = (np.frombuffer(name.encode(), np.uint8) for name in (TYPE, TYPED
 
 
 @kernel
-def is_in_value(names, start, stop):  # type: ignore[no-untyped-def]
+def is_in_value(names: UInt8s, start: Int, stop: Int) -> Bool:
     """Return whether the name ``names[start:stop]`` is that of a field of the record's value."""
     if start == stop or names[start] != _DOLLAR:
         return start == stop or names[start] != 0
@@ -32,7 +38,7 @@ def is_in_value(names, start, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def is_type_name(block, name):  # type: ignore[no-untyped-def]
+def is_type_name(block: BlockArrays, name: Int) -> Bool:
     """Return whether the last part of the name of one of a block's attributes is ``$type``."""
     names, start, stop = block.names, block.name_offsets[name] + KIND_BYTES, block.name_offsets[name + 1]
     last = stop - len(_TYPE)
@@ -40,7 +46,7 @@ def is_type_name(block, name):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def has_added_types(block, event):  # type: ignore[no-untyped-def]
+def has_added_types(block: BlockArrays, event: Int) -> Bool:
     """Return whether the decoder has added an event's ``$type`` attributes."""
     for term in block.term[block.offsets[event] : block.offsets[event + 1]]:
         name = block.term_attribute[term]
@@ -50,7 +56,7 @@ def has_added_types(block, event):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _equals(data, start, stop, text):  # type: ignore[no-untyped-def]
+def _equals(data: UInt8s, start: Int, stop: Int, text: UInt8s) -> Bool:
     same = 0
     while stop - start == len(text) > same and data[start + same] == text[same]:
         same += 1

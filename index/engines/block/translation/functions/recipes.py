@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.block.translation.functions.arithmetic import Formulas, Instruction, compile_formula
 from tocsin.index.engines.block.translation.functions.text_steps import VARIANT_STEPS, compile_steps, find_language
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import Dictionary, DictionaryArrays
 from tocsin.index.primitives.columns.value_rows import value_rows
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined
 from tocsin.schemas.semantics.logic.attribute_names import Derivation, fields_prefix, parse_derivation
 
@@ -117,6 +117,6 @@ class Recipes(NamedTuple):
 
 
 @inlined
-def reads_fields(recipes, source):  # type: ignore[no-untyped-def]
+def reads_fields(recipes: Recipes, source: Int) -> Bool:
     """Return whether an evaluator's source is ``*`` or the prefixes."""
     return source == FIELDS or recipes.base[source] == EVERY_FIELD

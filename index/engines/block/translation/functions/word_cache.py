@@ -12,12 +12,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int64s
 from tocsin.index.engines.block.matching.chunks.translated_block import KEY_BYTES, TranslatedBlock, reserve
 from tocsin.index.engines.block.translation.entries.appending import NO_SPACE
-from tocsin.index.primitives.columns.byte_rows import UInt8s
 from tocsin.index.primitives.columns.terms import text_bytes
 from tocsin.index.primitives.jit.addresses import Slot
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.callbacks import Callback, call_back, callback_of
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.division import fold_turkish
@@ -95,13 +94,15 @@ class WordConverter:
 
 
 @inlined
-def stem_words(cache, attribute, start, stop, translated):  # type: ignore[no-untyped-def]
+def stem_words(cache: WordCache, attribute: Int, start: Int, stop: Int, translated: TranslatedBlock) -> tuple[Int, Int]:
     """Stem the words ``translated.keys[start:stop]`` in an attribute's language; see `_convert_words`."""
     return _convert_words(cache, np.int64(cache.stemmer[attribute]), start, stop, translated)
 
 
 @kernel
-def convert_runs(cache, function, start, stop, to, translated):  # type: ignore[no-untyped-def]
+def convert_runs(
+    cache: WordCache, function: Int, start: Int, stop: Int, to: Int, translated: TranslatedBlock
+) -> tuple[Int, Int]:
     """Apply a function to ``translated.keys[start:stop]`` as `tocsin.index.primitives.text.transforms.transform` does.
 
     The runs of other characters than ASCII are the words. Write from ``to`` on, and return as `_convert_words` does.
@@ -138,7 +139,9 @@ def convert_runs(cache, function, start, stop, to, translated):  # type: ignore[
 
 
 @kernel
-def _convert_words(cache, function, start, stop, translated):  # type: ignore[no-untyped-def]
+def _convert_words(
+    cache: WordCache, function: Int, start: Int, stop: Int, translated: TranslatedBlock
+) -> tuple[Int, Int]:
     """Write the results for the joined words ``translated.keys[start:stop]`` to the spare space behind them.
 
     Return the start and the end of the result. A negative end is a status. A separator ends each word::
@@ -183,13 +186,13 @@ def _convert_words(cache, function, start, stop, translated):  # type: ignore[no
 
 
 @inlined
-def _fits(end, translated):  # type: ignore[no-untyped-def]
+def _fits(end: Int, translated: TranslatedBlock) -> Bool:
     """Reserve ``translated.keys[:end]``, and return whether it has that space."""
     return reserve(translated, KEY_BYTES, end - translated.size[KEY_BYTES])
 
 
 @inlined
-def _list_missing(slots, function, keys, at, stop):  # type: ignore[no-untyped-def]
+def _list_missing(slots: UInt8s, function: Int, keys: UInt8s, at: Int, stop: Int) -> Int:
     """Copy the words of ``keys[at:stop]`` that are not cached to ``keys[stop:]``, and return the end."""
     to = stop
     while at < stop:
@@ -201,7 +204,7 @@ def _list_missing(slots, function, keys, at, stop):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _remember(slots, function, keys, at, stop):  # type: ignore[no-untyped-def]
+def _remember(slots: UInt8s, function: Int, keys: UInt8s, at: Int, stop: Int) -> None:
     """Cache the words ``keys[at:stop]``, which are followed by their results, unless they are too long."""
     result = stop
     while at < stop:
@@ -217,7 +220,7 @@ def _remember(slots, function, keys, at, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _find_slot(function, keys, at):  # type: ignore[no-untyped-def]
+def _find_slot(function: Int, keys: UInt8s, at: Int) -> tuple[Int, Int]:
     """Return the offset of the slot for the word at a position, and the position after its separator."""
     code = function << 8
     while keys[at] != _SEPARATOR:
@@ -227,7 +230,7 @@ def _find_slot(function, keys, at):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _holds(slots, slot, function, keys, at, end):  # type: ignore[no-untyped-def]
+def _holds(slots: UInt8s, slot: Int, function: Int, keys: UInt8s, at: Int, end: Int) -> Bool:
     if slots[slot + _FUNCTION] != function or slots[slot + _WORD_LENGTH] != end - at:
         return False
     for i in range(end - at):  # noqa: SIM110 -- compiled code

@@ -25,9 +25,6 @@ from tocsin.index.engines.block.format.layout import (
     ROW_SHIFT,
     SUM,
     THRESHOLD,
-    Bools,
-    Int32s,
-    Int64s,
     PostingArrays,
     PredicateArrays,
     PredicateOffsets,
@@ -44,6 +41,7 @@ from tocsin.index.engines.block.translation.guards.keys import (
     count_uses,
 )
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 CHEAP, OPAQUE = -1, -2
@@ -241,7 +239,7 @@ def _find_guards(
 
 
 @kernel
-def _list_guards(postings, scores, found):  # type: ignore[no-untyped-def]
+def _list_guards(postings: PostingArrays, scores: ScoreArrays, found: _Found) -> None:
     slots = len(postings.group_start) - 1
     for slot in range(slots + 1):  # the shared groups come last
         p = slot % len(found.row_member) if slot < slots else MATCH_ALL
@@ -262,7 +260,7 @@ def _list_guards(postings, scores, found):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _read_conjuncts(posting, p, q, words, k, end, found):  # type: ignore[no-untyped-def]
+def _read_conjuncts(posting: Int, p: Int, q: Int, words: Int32s, k: Int, end: Int, found: _Found) -> Int:
     """Note the members of a posting's predicates, write its guard to ``found.guard``, and return the length."""
     n = 0
     for row in (np.int64(p), q):
@@ -288,7 +286,7 @@ def _read_conjuncts(posting, p, q, words, k, end, found):  # type: ignore[no-unt
 
 
 @kernel
-def _read_score_program(posting, clause, scores, found):  # type: ignore[no-untyped-def]
+def _read_score_program(posting: Int, clause: Int, scores: ScoreArrays, found: _Found) -> None:
     """Note the members of the literals and leaves of a score program, which a match program may not have."""
     program, scoring = scores.score_program, scores.clause_scoring[clause]
     k = scores.score_start[clause] + (4 if scoring == THRESHOLD else 0)
@@ -304,7 +302,7 @@ def _read_score_program(posting, clause, scores, found):  # type: ignore[no-unty
 
 
 @inlined
-def _mention(posting, row, found):  # type: ignore[no-untyped-def]
+def _mention(posting: Int, row: Int, found: _Found) -> Bool:
     """Note a predicate's member, and return whether the predicate is cheap."""
     member = found.row_member[row]
     if member >= 0 and found.last_posting[member] != posting:
@@ -315,7 +313,7 @@ def _mention(posting, row, found):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _add_guard(length, found):  # type: ignore[no-untyped-def]
+def _add_guard(length: Int, found: _Found) -> None:
     """Add ``found.guard[:length]`` for each of its keys and each mentioned member."""
     guard, before = found.guard, found.size[0]
     first, stop = np.int64(0), np.int64(0)

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import (
-    MATCH_ALL,
-    Bools,
-    Int32s,
-)
+from tocsin.index.engines.block.format.layout import MATCH_ALL
 from tocsin.index.engines.block.translation.guards.keys import AXIS_SHIFT, CLIPPED, LAST_CELL
 from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.annotations import Bools, Int, Int32s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
+    from tocsin.index.engines.block.translation.guards.derivation import Guards
+    from tocsin.index.engines.block.translation.guards.facts import Facts
 
 
 @bundle
@@ -36,7 +38,7 @@ class EventKeys(NamedTuple):
 
 
 @kernel
-def list_keys(guards, facts, terms, translated, keys):  # type: ignore[no-untyped-def]
+def list_keys(guards: Guards, facts: Facts, terms: Int32s, translated: TranslatedBlock, keys: EventKeys) -> Int:
     """Write the distinct keys of the event whose ``terms`` are noted to ``keys.listed``; return their number."""
     n, has_index = _add_key(guards, np.int64(MATCH_ALL), keys, np.int64(0)), len(guards.key_index.key) > 0
     for term in terms:
@@ -59,7 +61,7 @@ def list_keys(guards, facts, terms, translated, keys):  # type: ignore[no-untype
 
 
 @inlined
-def _add_clipped(guards, terms, translated, keys, n):  # type: ignore[no-untyped-def]
+def _add_clipped(guards: Guards, terms: Int32s, translated: TranslatedBlock, keys: EventKeys, n: Int) -> Int:
     for term in terms:
         axis, cell = translated.axis[term], translated.cell[term]
         if axis >= 0:
@@ -74,7 +76,7 @@ def _add_clipped(guards, terms, translated, keys, n):  # type: ignore[no-untyped
 
 
 @kernel
-def _add_overlapping(guards, first, last, keys, n):  # type: ignore[no-untyped-def]
+def _add_overlapping(guards: Guards, first: Int, last: Int, keys: EventKeys, n: Int) -> Int:
     """Append the keys that overlap the positions ``first`` to ``last`` to the ``n`` in ``keys``; return the number."""
     index = guards.key_index
     i = np.int64(lower_bound(index.low, np.int64(0), np.int64(len(index.low)), last + 1)) - 1
@@ -87,7 +89,7 @@ def _add_overlapping(guards, first, last, keys, n):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _add_key(guards, key, keys, n):  # type: ignore[no-untyped-def]
+def _add_key(guards: Guards, key: Int, keys: EventKeys, n: Int) -> Int:
     if key + 1 >= len(guards.key_start) or guards.key_start[key] == guards.key_start[key + 1] or keys.is_listed[key]:
         return n
     keys.listed[n], keys.is_listed[key] = key, True

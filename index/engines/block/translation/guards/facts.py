@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import MATCH_ALL, UNION, Int32s, PredicateArrays, UInt8s
+from tocsin.index.engines.block.format.layout import MATCH_ALL, UNION, PredicateArrays
 from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 
 _NO_CELL, _SEVERAL_CELLS = -1, -2
 
@@ -42,8 +46,8 @@ class Facts(NamedTuple):
 
 
 @kernel
-def note_terms(facts, terms, translated):  # type: ignore[no-untyped-def]
-    """Record an event's ``terms`` (int32)."""
+def note_terms(facts: Facts, terms: Int32s, translated: TranslatedBlock) -> None:
+    """Record an event's ``terms``."""
     facts.is_set[MATCH_ALL] = 1
     for term in terms:
         facts.is_set[translated.term_row[term]] = facts.is_set[translated.exists_row[term]] = 1
@@ -53,7 +57,7 @@ def note_terms(facts, terms, translated):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def note_hits(facts, rows, start, stop):  # type: ignore[no-untyped-def]
+def note_hits(facts: Facts, rows: Int32s, start: Int, stop: Int) -> None:
     """Record the string predicates ``rows[start:stop]`` of one of the event's terms."""
     for i in range(start, stop):
         if not facts.is_set[rows[i]]:
@@ -62,7 +66,7 @@ def note_hits(facts, rows, start, stop):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def note_grouped(facts, terms, translated):  # type: ignore[no-untyped-def]
+def note_grouped(facts: Facts, terms: Int32s, translated: TranslatedBlock) -> None:
     """Record an event's ``terms`` with all their string predicates, in a block whose hits are grouped."""
     note_terms(facts, terms, translated)
     for term in terms:
@@ -70,7 +74,7 @@ def note_grouped(facts, terms, translated):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def forget_terms(facts, terms, translated):  # type: ignore[no-untyped-def]
+def forget_terms(facts: Facts, terms: Int32s, translated: TranslatedBlock) -> None:
     """Undo `note_terms` and `note_hits`."""
     for row in facts.hits[1 : 1 + facts.hits[0]]:
         facts.is_set[row] = 0
@@ -82,7 +86,9 @@ def forget_terms(facts, terms, translated):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def is_true(row, first_range, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+def is_true(
+    row: Int, first_range: Int, rows: PredicateArrays, facts: Facts, terms: Int32s, translated: TranslatedBlock
+) -> Bool:
     """Return whether the event with these ``terms`` satisfies a predicate, which must not be an outside predicate."""
     if row < len(facts.is_set):
         return facts.is_set[row] != 0
@@ -99,14 +105,14 @@ def is_true(row, first_range, rows, facts, terms, translated):  # type: ignore[n
 
 
 @inlined
-def is_outside(row, first_range, rows):  # type: ignore[no-untyped-def]
+def is_outside(row: Int, first_range: Int, rows: PredicateArrays) -> Bool:
     """Return whether a predicate is an outside predicate."""
     i = row - first_range
     return i > len(rows.range_ladder) - len(rows.outside_start) and rows.range_low[i] != UNION
 
 
 @inlined
-def _covers(rows, i, cell):  # type: ignore[no-untyped-def]
+def _covers(rows: PredicateArrays, i: Int, cell: Int) -> Bool:
     """Return whether the i-th range, which may be a union, contains a cell."""
     union = i - (len(rows.range_ladder) - len(rows.outside_start) + 1)
     if union < 0:
@@ -116,7 +122,7 @@ def _covers(rows, i, cell):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _is_listed(i, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+def _is_listed(i: Int, rows: PredicateArrays, facts: Facts, terms: Int32s, translated: TranslatedBlock) -> Bool:
     """Return whether the event has a term or a needle of the i-th ``in`` predicate."""
     first, stop = rows.in_start[i], rows.in_start[i + 1]
     if stop - first <= _SHORT_LIST:

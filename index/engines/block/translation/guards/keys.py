@@ -13,15 +13,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import (
-    LAST,
-    NEGATED,
-    ROW_SHIFT,
-    Int32s,
-    Int64s,
-    PredicateArrays,
-)
+from tocsin.index.engines.block.format.layout import LAST, NEGATED, ROW_SHIFT, PredicateArrays
 from tocsin.index.primitives.columns.slices import slice_indices, starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
 NO_KEY = 1 << 40
@@ -146,8 +140,8 @@ def _first_position(axis: Int32s) -> Int64s:
 
 
 @kernel
-def count_uses(guard, uses):  # type: ignore[no-untyped-def]
-    """Count a guard, which is an int32 array of literals, in `KeyUses`."""
+def count_uses(guard: Int32s, uses: KeyUses) -> None:
+    """Count a guard, which is an array of literals, in `KeyUses`."""
     for i in range(len(guard)):
         if guard[i] & NEGATED:
             continue
@@ -162,12 +156,12 @@ def count_uses(guard, uses):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _is_required(guard, i):  # type: ignore[no-untyped-def]
+def _is_required(guard: Int32s, i: Int) -> Bool:
     return guard[i] & (LAST | NEGATED) == LAST and (i == 0 or guard[i - 1] & LAST != 0)
 
 
 @kernel
-def choose_keys(guard, sharing):  # type: ignore[no-untyped-def]
+def choose_keys(guard: Int32s, sharing: Int64s) -> tuple[Int, Int]:
     """Return the range of the conjunct whose predicates become a guard's keys. It is empty if there is none.
 
     The builder has put the most selective conjunct first, but that may be a bucket, or have been a poor guess.
@@ -183,7 +177,7 @@ def choose_keys(guard, sharing):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _link_intervals(high, previous):  # type: ignore[no-untyped-def]
+def _link_intervals(high: Int64s, previous: Int64s) -> None:
     for i in range(len(high)):
         earlier = i - 1
         while earlier >= 0 and high[earlier] <= high[i]:

@@ -10,7 +10,7 @@ from typing import NamedTuple, Protocol
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Bools, Int32s, Int64s, load_group, read_only
+from tocsin.index.contract.arrays import load_group, read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.format.layout import UNION, EndpointArrays, PostingArrays, PredicateArrays, ScoreArrays
 from tocsin.index.engines.block.translation.guards.derivation import (
@@ -21,6 +21,7 @@ from tocsin.index.engines.block.translation.guards.derivation import (
     derive_guards,
     list_first_members,
 )
+from tocsin.index.primitives.jit.annotations import Bools, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle
 
 
@@ -145,3 +146,17 @@ def guard_needles(parts: Parts, row_member: Int32s, first_needle: int, sole_row:
     return derive_guards(
         rows, postings, load_group(ScoreArrays, parts), owner, np.arange(attribute[-1] + 1, dtype=np.int32)
     )
+
+
+@bundle
+class Survivors(NamedTuple):
+    """One thread's latest list of survivors. A member is in ``listed`` if its ``stamp`` equals ``clock[0]``."""
+
+    listed: Int32s
+    stamp: Int64s
+    clock: Int64s
+
+    @classmethod
+    def allocate(cls, members: int) -> Survivors:
+        """Allocate the space for a segment with this many members."""
+        return cls(np.empty(members, np.int32), np.zeros(members, np.int64), np.zeros(1, np.int64))

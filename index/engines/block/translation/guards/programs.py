@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -13,16 +13,18 @@ from tocsin.index.engines.block.format.layout import (
     POP_LAST,
     PUSH,
     ROW_SHIFT,
-    Int32s,
-    Int64s,
     PostingArrays,
     PredicateArrays,
     PredicateOffsets,
 )
 from tocsin.index.engines.block.translation.guards.derivation import MENTION_WORDS
-from tocsin.index.engines.block.translation.guards.facts import is_outside, is_true
+from tocsin.index.engines.block.translation.guards.facts import Facts, is_outside, is_true
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 
 
 @bundle
@@ -67,7 +69,9 @@ class Programs(NamedTuple):
 
 
 @kernel
-def may_match(programs, number, facts, frames, terms, translated):  # type: ignore[no-untyped-def]
+def may_match(
+    programs: Programs, number: Int, facts: Facts, frames: Int32s, terms: Int32s, translated: TranslatedBlock
+) -> Bool:
     """Return whether a posting of a list matches the noted ``terms``, with each undecided literal taken as true."""
     for i in range(programs.start[number], programs.start[number + 1]):
         posting = programs.posting[MENTION_WORDS * i :]
@@ -81,7 +85,9 @@ def may_match(programs, number, facts, frames, terms, translated):  # type: igno
 
 
 @inlined
-def _run_program(programs, facts, frames, program, terms, translated):  # type: ignore[no-untyped-def]
+def _run_program(
+    programs: Programs, facts: Facts, frames: Int32s, program: Int32s, terms: Int32s, translated: TranslatedBlock
+) -> Bool:
     """Run a match program like `evaluation.posting_eval.evaluate_event`, on possible truths.
 
     A nested AND is entered only while the enclosing OR is false, so a frame needs only the offset of its POP.
@@ -111,7 +117,7 @@ def _run_program(programs, facts, frames, program, terms, translated):  # type: 
 
 
 @kernel
-def _may_hold(programs, facts, word, terms, translated):  # type: ignore[no-untyped-def]
+def _may_hold(programs: Programs, facts: Facts, word: Int, terms: Int32s, translated: TranslatedBlock) -> Bool:
     """Return whether a literal is true or undecided."""
     row, first_range = word >> ROW_SHIFT, programs.first_range
     if is_outside(row, first_range, programs.rows):

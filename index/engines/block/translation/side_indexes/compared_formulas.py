@@ -10,20 +10,23 @@ from itertools import chain
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s
 from tocsin.index.engines.block.translation.entries.appending import DECLINED
 from tocsin.index.engines.block.translation.entries.entry_table import find_entries
 from tocsin.index.engines.block.translation.functions.arithmetic import (
     FOUND,
+    Formulas,
     Instruction,
+    Stack,
     inputs_of,
     run_formula,
     split_formula,
 )
 from tocsin.index.engines.block.translation.functions.formula_table import MAX_STEPS, FormulaTable
 from tocsin.index.engines.block.translation.side_indexes.truths import MAX_PAIRS, Truths
+from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.schemas.expression import Relation
 
@@ -84,8 +87,20 @@ class ComparedFormulas:
 
 
 @kernel
-def _compare_events(formulas, start, block, ordinal, slots, stack, orders, numbers, first, holds, is_declined):  # type: ignore[no-untyped-def]
-    """Fill ``holds`` (bool [events, numbers]) for the events from ``first`` on. Each comparison has two programs."""
+def _compare_events(
+    formulas: Formulas,
+    start: Int64s,
+    block: BlockArrays,
+    ordinal: Int32s,
+    slots: Int32s,
+    stack: Stack,
+    orders: Int64s,
+    numbers: Int64s,
+    first: Int,
+    holds: Bools,
+    is_declined: Bools,
+) -> None:
+    """Fill ``holds`` [events, numbers] for the events from ``first`` on. Each comparison has two programs."""
     for event in range(first, first + len(holds)):
         for i in range(len(numbers)):
             if not is_declined[i]:
@@ -95,7 +110,9 @@ def _compare_events(formulas, start, block, ordinal, slots, stack, orders, numbe
 
 
 @inlined
-def _find_orders(formulas, start, block, ordinal, slots, event, stack):  # type: ignore[no-untyped-def]
+def _find_orders(
+    formulas: Formulas, start: Int64s, block: BlockArrays, ordinal: Int32s, slots: Int32s, event: Int, stack: Stack
+) -> Int:
     """Return the bits of the orders in which an event's pairs of results stand, or `DECLINED`."""
     entries, orders, steps = block.offsets[event + 1] - block.offsets[event], np.int64(0), 0
     left_first, left_stop = find_entries(block, ordinal, slots, event, formulas.operand[start[0]])
@@ -116,14 +133,24 @@ def _find_orders(formulas, start, block, ordinal, slots, event, stack):  # type:
 
 
 @inlined
-def _run_once(formulas, first, stop, block, ordinal, slots, event, source, stack):  # type: ignore[no-untyped-def]
+def _run_once(
+    formulas: Formulas,
+    first: Int,
+    stop: Int,
+    block: BlockArrays,
+    ordinal: Int32s,
+    slots: Int32s,
+    event: Int,
+    source: Int,
+    stack: Stack,
+) -> Int:
     """Run a program, and decline it if a later operand has several values."""
     status, choices = run_formula(formulas, first, stop, block, ordinal, slots, event, source, np.int64(0), stack)
     return status if choices == 1 else np.int64(DECLINED)
 
 
 @inlined
-def _order(is_whole, integer, double, stack):  # type: ignore[no-untyped-def]
+def _order(is_whole: Bool, integer: Int, double: float, stack: Stack) -> Int:
     """Compare a number with the one on the stack. An integer rounds to a double that is not whole only at 2**63."""
     if is_whole and stack.is_whole[0]:
         return _LESS if integer < stack.integer[0] else _EQUAL if integer == stack.integer[0] else _GREATER

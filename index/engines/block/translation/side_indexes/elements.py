@@ -9,18 +9,19 @@ from dataclasses import replace
 import numpy as np
 from numba import config
 
-from tocsin.index.contract.arrays import Int32s, Int64s, read_only
+from tocsin.index.contract.arrays import read_only
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, Results
 from tocsin.index.engines.block.translation.side_indexes.nested import PATH, Open, match_in_batches, parts_below
-from tocsin.index.events.block_arrays import ATTRIBUTES, OBJECT, UNKNOWN
+from tocsin.index.events.block_arrays import ATTRIBUTES, OBJECT, UNKNOWN, BlockArrays
 from tocsin.index.events.encoded_block import encode_block
 from tocsin.index.events.encoding import VALUE, EntryArrays
 from tocsin.index.events.event_block import EventBlock
-from tocsin.index.events.name_table import find_name, seeded_table
+from tocsin.index.events.name_table import NameTable, find_name, seeded_table
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.byte_access import PADDING, copy_bytes, same_bytes
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.expression import SELF
@@ -142,9 +143,9 @@ class ElementTests:
         is_path = np.empty(arrays.counts[ATTRIBUTES], np.bool_)
         while True:
             owner = np.empty(len(entries.name), np.int32)
-            count, rest = _list_elements(
-                arrays, events, *self._tables, *self._ids, paths, is_path, entries, owner, others
-            )
+            count, rest = _list_elements(  # type: ignore[call-arg]
+                arrays, events, *self._tables, *self._ids, paths, is_path, entries, owner, others  # type: ignore[arg-type]
+            )  # fmt: skip
             if count >= 0:
                 break
             if len(entries.name) >= MAX_ENTRIES:
@@ -196,7 +197,19 @@ def _split(whole: Evaluator, group: Int32s, paths: Sequence[str], reads: Sequenc
 
 
 @kernel
-def _list_elements(block, events, paths, names, path_name, self_name, inner_paths, is_path, entries, owner, others):  # type: ignore[no-untyped-def]
+def _list_elements(
+    block: BlockArrays,
+    events: Int64s,
+    paths: NameTable,
+    names: NameTable,
+    path_name: Int,
+    self_name: Int,
+    inner_paths: Int,
+    is_path: Bools,
+    entries: EntryArrays,
+    owner: Int32s,
+    others: Int64s,
+) -> tuple[Int, Int]:
     """Write the entries of each element of the ``events``, and its event to ``owner``.
 
     ``paths`` and ``names`` are the name tables of the elements' paths and of the nested index. In the latter, `PATH`
@@ -240,7 +253,7 @@ def _list_elements(block, events, paths, names, path_name, self_name, inner_path
 
 
 @inlined
-def is_below(block, attribute, path):  # type: ignore[no-untyped-def]
+def is_below(block: BlockArrays, attribute: Int, path: Int) -> Bool:
     """Return whether the name of one of a block's attributes starts with that of another and a dot."""
     names, bounds = block.names, block.name_offsets
     own, length = bounds[attribute], bounds[path + 1] - bounds[path]
@@ -249,7 +262,7 @@ def is_below(block, attribute, path):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def find_field(table, block, attribute, path):  # type: ignore[no-untyped-def]
+def find_field(table: NameTable, block: BlockArrays, attribute: Int, path: Int) -> Int:
     """Return the id in a name table of the rest of a name that `is_below` a path, or -1."""
     bounds = block.name_offsets
     start, end = bounds[attribute] + bounds[path + 1] - bounds[path] + 1, bounds[attribute + 1]
@@ -258,7 +271,9 @@ def find_field(table, block, attribute, path):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _append_node(element, name, term, inner_paths, block, entries):  # type: ignore[no-untyped-def]
+def _append_node(
+    element: Int, name: Int, term: Int, inner_paths: Int, block: BlockArrays, entries: EntryArrays
+) -> Bool:
     """Append a node of the block under a name of the nested index, if that needs it. Return whether it fits."""
     if name < 0 or (term < 0 and name >= inner_paths):
         return True
@@ -268,7 +283,7 @@ def _append_node(element, name, term, inner_paths, block, entries):  # type: ign
 
 
 @kernel
-def _append(element, name, role, keys, start, length, entries):  # type: ignore[no-untyped-def]
+def _append(element: Int, name: Int, role: Int, keys: UInt8s, start: Int, length: Int, entries: EntryArrays) -> Bool:
     n = entries.size[0]
     if n == len(entries.name) or entries.start[n] + length + PADDING > len(entries.keys):
         return False

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from tocsin.index.primitives.jit.annotations import Bool, Int, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _MAX_DIGITS = 15
@@ -15,7 +16,7 @@ _LOWER_CASE = 0x20
 
 
 @kernel
-def read_text(text, start, stop):  # type: ignore[no-untyped-def]
+def read_text(text: UInt8s, start: Int, stop: Int) -> tuple[Bool, float, float]:
     """Return whether ``text[start:stop]`` is decided, and then its latitude and longitude, or NaN if it has none."""
     at, lat = _read_decimal(text, start, stop)
     if at < stop and text[at] == _COMMA:
@@ -26,7 +27,7 @@ def read_text(text, start, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _read_decimal(text, at, stop):  # type: ignore[no-untyped-def]
+def _read_decimal(text: UInt8s, at: Int, stop: Int) -> tuple[Int, float]:
     """Return the position after an optional minus and digits with an optional point, and their value or NaN."""
     is_negative = at < stop and text[at] == _MINUS
     at, number, digits, scale, has_point = at + np.int64(is_negative), 0.0, 0, 1.0, False
@@ -44,7 +45,7 @@ def _read_decimal(text, at, stop):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _may_be_point(text, start, stop):  # type: ignore[no-untyped-def]
+def _may_be_point(text: UInt8s, start: Int, stop: Int) -> Bool:
     """Two numbers have a comma, and no letter but an exponent's. Well-known text begins with P, and has a bracket."""
     first_letter, has_comma, has_bracket = np.int64(0), False, False
     for at in range(start, stop):

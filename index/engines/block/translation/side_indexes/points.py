@@ -13,15 +13,14 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Int64s
 from tocsin.index.engines.block.translation.side_indexes.point_texts import read_text
 from tocsin.index.events.attribute_lookup import find_attribute, padded_keys
-from tocsin.index.events.block_arrays import ARRAY, ATTRIBUTES, END, OBJECT, UNKNOWN
+from tocsin.index.events.block_arrays import ARRAY, ATTRIBUTES, END, OBJECT, UNKNOWN, BlockArrays
 from tocsin.index.events.encoding import BOOLEAN, INTEGER, TEXT
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.primitives.columns.byte_access import load_bytes, load_word, word_of
-from tocsin.index.primitives.columns.byte_rows import UInt8s
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.schemas.functions.geo import Point, points_at
 from tocsin.schemas.functions.structure import parents_of
@@ -151,16 +150,18 @@ def _place_of(role: str, form: _Form) -> int:
 
 
 @kernel
-def _read_nodes(block, events, forms, source, name_of, kinds, coordinates):  # type: ignore[no-untyped-def]
-    """Fill ``kinds`` (int64 [events]) and ``coordinates`` (float64 [events, 2]) from `BlockArrays`."""
+def _read_nodes(
+    block: BlockArrays, events: Int64s, forms: Forms, source: Int, name_of: Int64s, kinds: Int64s, coordinates: Float64s
+) -> None:
+    """Fill ``kinds`` [events] and ``coordinates`` [events, 2] from `BlockArrays`."""
     find_names(forms, source, block, name_of)
     for i in range(len(events)):
         kinds[i], coordinates[i, 0], coordinates[i, 1] = read_point(forms, source, block, events[i], name_of)
 
 
 @kernel
-def find_names(forms, source, block, name_of):  # type: ignore[no-untyped-def]
-    """Fill ``name_of`` (int64) with the place of each of the block's attributes among a source's names, or -1."""
+def find_names(forms: Forms, source: Int, block: BlockArrays, name_of: Int64s) -> None:
+    """Fill ``name_of`` with the place of each of the block's attributes among a source's names, or -1."""
     name_of[: block.counts[ATTRIBUTES]] = -1
     for name in range(forms.name_start[source], forms.name_start[source + 1]):
         attribute = find_attribute(block, forms.names, forms.name_offsets[name], forms.name_offsets[name + 1])
@@ -169,7 +170,7 @@ def find_names(forms, source, block, name_of):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def read_point(forms, source, block, event, name_of):  # type: ignore[no-untyped-def]
+def read_point(forms: Forms, source: Int, block: BlockArrays, event: Int, name_of: Int64s) -> tuple[Int, float, float]:
     """Return what an event has at a source, and for `COORDINATES` the latitude and the longitude."""
     signature = _sign_event(block, event, forms.type_name[source], name_of)
     if signature == _compiled_code(0, OBJECT) and forms.type_name[source] >= 0:  # it has none of a point's fields
@@ -190,7 +191,7 @@ def read_point(forms, source, block, event, name_of):  # type: ignore[no-untyped
 
 
 @inlined
-def _sign_event(block, event, type_name, name_of):  # type: ignore[no-untyped-def]
+def _sign_event(block: BlockArrays, event: Int, type_name: Int, name_of: Int64s) -> Int:
     """Return the signature of an event's nodes at the names, or -1 if its structure is unknown or too large."""
     signature, count = np.int64(0), 0
     for node in range(block.nodes.start[event], block.nodes.start[event + 1]):
@@ -203,13 +204,13 @@ def _sign_event(block, event, type_name, name_of):  # type: ignore[no-untyped-de
                 return np.int64(-1)
             if kind >= 0:
                 kind = _kind_of_value(block, kind, name == type_name)
-            signature |= _compiled_code(name, kind) << _BITS * count
+            signature |= _compiled_code(name, kind) << _BITS * count  # type: ignore[arg-type]
             count += 1
     return signature
 
 
 @inlined
-def _kind_of_value(block, term, is_type):  # type: ignore[no-untyped-def]
+def _kind_of_value(block: BlockArrays, term: Int, is_type: Bool) -> Int:
     start, size = block.key_offsets[term], block.key_offsets[term + 1] - block.key_offsets[term]
     if is_type:
         word = load_bytes(block.keys, start, size) if size == len("sPoint") else np.uint64(0)
@@ -220,7 +221,7 @@ def _kind_of_value(block, term, is_type):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _term_at(block, event, name_of, place):  # type: ignore[no-untyped-def]
+def _term_at(block: BlockArrays, event: Int, name_of: Int64s, place: Int) -> Int:
     """Return the term of the node that has this place among an event's nodes at the names."""
     node = block.nodes.start[event] - 1
     while place >= 0:
@@ -230,7 +231,7 @@ def _term_at(block, event, name_of, place):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _number_of(block, term):  # type: ignore[no-untyped-def]
+def _number_of(block: BlockArrays, term: Int) -> float:
     start = block.key_offsets[term]
     word = np.uint64(load_word(block.keys, start + 1))
     return np.float64(np.int64(word)) if block.keys[start] == INTEGER else word.view(np.float64)

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from tocsin.index.contract.arrays import Arrays, Int32s, Int64s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, projection_of, triggers_of
 from tocsin.index.engines.block.translation.side_indexes.nested import (
@@ -31,8 +31,9 @@ from tocsin.index.events.derived_columns import iter_columns
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.large_event import is_too_large
 from tocsin.index.events.projection import Projection
-from tocsin.index.primitives.columns.byte_rows import ByteRows, UInt8s
+from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import starts_of
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.expression import And, Expression, Near, Or
@@ -215,7 +216,17 @@ def _narrow_block(block: EventBlock, event: Int64s, prefixes: frozenset[str]) ->
 
 
 @kernel
-def _verify(predicates, data, start, stop, begin, end, predicate, words, is_true):  # type: ignore[no-untyped-def]
+def _verify(
+    predicates: Predicates,
+    data: UInt8s,
+    start: Int64s,
+    stop: Int64s,
+    begin: Int64s,
+    end: Int64s,
+    predicate: Int64s,
+    words: Words,
+    is_true: Bools,
+) -> None:
     """Test candidate c on the strings ``data[start[i]:stop[i]]`` for i from ``begin[c]`` to ``end[c]``."""
     count, indexed = np.int64(0), -1
     for candidate in range(len(predicate)):
@@ -230,7 +241,7 @@ def _verify(predicates, data, start, stop, begin, end, predicate, words, is_true
 
 
 @inlined
-def list_words(data, start, stop, count, words):  # type: ignore[no-untyped-def]
+def list_words(data: UInt8s, start: Int, stop: Int, count: Int, words: Words) -> Int:
     """Add the joined words ``data[start:stop]`` to the ``count`` listed, as far as they fit; return the new count."""
     first = count
     for at in range(start + 1, stop):
@@ -243,7 +254,7 @@ def list_words(data, start, stop, count, words):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def sort_words(data, count, words):  # type: ignore[no-untyped-def]
+def sort_words(data: UInt8s, count: Int, words: Words) -> None:
     """Sort the listed words by their first byte, as `is_near` requires."""
     _sort_range(np.int64(0), count, np.int64(0), data, words)
     for byte in range(256):
@@ -251,7 +262,7 @@ def sort_words(data, count, words):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def is_near(predicates, number, data, count, words, mark):  # type: ignore[no-untyped-def]
+def is_near(predicates: Predicates, number: Int, data: UInt8s, count: Int, words: Words, mark: Int) -> Bool:
     """Return whether the words satisfy a predicate. No earlier call may have had ``mark`` or the number after it."""
     for earlier in range(1 if predicates.is_ordered[number] else 2):
         if _follows(predicates, number, earlier, data, count, words, mark + earlier):
@@ -260,7 +271,9 @@ def is_near(predicates, number, data, count, words, mark):  # type: ignore[no-un
 
 
 @kernel
-def _follows(predicates, number, earlier, data, count, words, mark):  # type: ignore[no-untyped-def]
+def _follows(
+    predicates: Predicates, number: Int, earlier: Int, data: UInt8s, count: Int, words: Words, mark: Int
+) -> Bool:
     """Return whether a keyword of the other side starts near enough after one of the side ``earlier`` has ended.
 
     Each string is divided into windows of ``distance + 1`` words. The first pass gives ``mark`` to each window that has
@@ -292,7 +305,7 @@ def _follows(predicates, number, earlier, data, count, words, mark):  # type: ig
 
 
 @inlined
-def _starts_with(text, word, data, words):  # type: ignore[no-untyped-def]
+def _starts_with(text: UInt8s, word: Int, data: UInt8s, words: Words) -> Bool:
     at, same = words.offset[word], 0
     while same < len(text) and at < words.stop[word]:
         if data[at] == text[same]:
@@ -304,13 +317,13 @@ def _starts_with(text, word, data, words):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _is_gap(text, at):  # type: ignore[no-untyped-def]
+def _is_gap(text: UInt8s, at: Int) -> Bool:
     """A keyword does not begin with a separator, so the second test stays within it."""
     return text[at] == _SEPARATOR and text[at - 1] == _SEPARATOR
 
 
 @inlined
-def _narrow(text, data, words):  # type: ignore[no-untyped-def]
+def _narrow(text: UInt8s, data: UInt8s, words: Words) -> tuple[Int, Int]:
     """Return a range of ``words.order`` that has every word at which a keyword's ``text`` starts."""
     low, high = words.by_byte[text[0]], words.by_byte[np.int64(text[0]) + 1]
     for depth in range(1, min(len(text), _MAX_DEPTH)):
@@ -324,7 +337,7 @@ def _narrow(text, data, words):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _sort_range(low, high, depth, data, words):  # type: ignore[no-untyped-def]
+def _sort_range(low: Int, high: Int, depth: Int, data: UInt8s, words: Words) -> None:
     """Sort a range of words that share ``depth`` bytes by the next byte. ``counts`` gets the end of each part."""
     counts = words.counts
     counts[:] = 0
@@ -341,7 +354,7 @@ def _sort_range(low, high, depth, data, words):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _find_byte(byte, low, high, depth, data, words):  # type: ignore[no-untyped-def]
+def _find_byte(byte: Int, low: Int, high: Int, depth: Int, data: UInt8s, words: Words) -> Int:
     """Return the first place in a sorted range whose word has at least this byte at ``depth``."""
     while low < high:
         middle = (low + high) // 2
@@ -353,6 +366,6 @@ def _find_byte(byte, low, high, depth, data, words):  # type: ignore[no-untyped-
 
 
 @inlined
-def _byte_at(word, depth, data, words):  # type: ignore[no-untyped-def]
+def _byte_at(word: Int, depth: Int, data: UInt8s, words: Words) -> Int:
     at = words.offset[word] + depth
     return np.int64(data[at]) if at < words.stop[word] else np.int64(0)

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.arrays import Arrays, Bools, Float64s, Int32s, Int64s, load_group
+from tocsin.index.contract.arrays import Arrays, load_group
 from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.translation.side_indexes import truths
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Evaluator, Results
@@ -25,6 +25,7 @@ from tocsin.index.engines.block.translation.side_indexes.points import Forms, Po
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.columns.lower_bound import lower_bound
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.expression import GeoBox, GeoDistance
@@ -169,7 +170,7 @@ class ShapeTests:
         while True:
             rows = np.empty(capacity, np.int32)
             last_event = np.full(len(self._arrays.row), -1, np.int32) if has_repeats else _NONE
-            tested = _test_points(self._arrays, *grids, chosen, event, points, last_event, start, rows)
+            tested = _test_points(self._arrays, *grids, chosen, event, points, last_event, start, rows)  # type: ignore[call-arg]
             if (count := start.item(-1)) <= capacity:
                 self.candidates += tested
                 return event, start, rows[:count]
@@ -208,7 +209,7 @@ _in_box, _in_circle = inlined(in_box), inlined(in_circle)
 
 
 @inlined
-def _cell_key(grid, lat_level, lon_level, lat, lon):  # type: ignore[no-untyped-def]
+def _cell_key(grid: Int, lat_level: Int, lon_level: Int, lat: float, lon: float) -> Int:
     """Return the key of the cell of a position. Longitudes wrap around, and latitudes end at the poles."""
     rows, columns = 1 << lat_level, 1 << lon_level
     row = min(max(math.floor((lat + 90) / 180 * rows), 0), rows - 1)
@@ -217,8 +218,8 @@ def _cell_key(grid, lat_level, lon_level, lat, lon):  # type: ignore[no-untyped-
 
 
 @kernel
-def _fill_corners(grid, lat_level, lon_level, bounds, cells):  # type: ignore[no-untyped-def]
-    """Write the cells of the corners of ``bounds`` (float64 [shapes, 4]) to ``cells`` (int64 [shapes, 4])."""
+def _fill_corners(grid: Int64s, lat_level: Int64s, lon_level: Int64s, bounds: Float64s, cells: Int64s) -> None:
+    """Write the cells of the corners of ``bounds`` [shapes, 4] to ``cells`` [shapes, 4]."""
     for shape in range(len(grid)):
         for corner in range(4):
             lat, lon = bounds[shape, corner & 2], bounds[shape, 1 + 2 * (corner & 1)]
@@ -226,12 +227,22 @@ def _fill_corners(grid, lat_level, lon_level, bounds, cells):  # type: ignore[no
 
 
 @kernel
-def _test_points(arrays, first_grid, stop_grid, chosen, event, points, last_event, start, rows):  # type: ignore[no-untyped-def]
+def _test_points(
+    arrays: ShapeArrays,
+    first_grid: Int,
+    stop_grid: Int,
+    chosen: Int32s,
+    event: Int32s,
+    points: Float64s,
+    last_event: Int32s,
+    start: Int64s,
+    rows: Int32s,
+) -> int:
     """List the predicates that each point satisfies, and return the number of pairs tested.
 
-    ``points`` is float64 [points, 5]: the degrees and the unit vector. ``last_event`` (int32 [shapes], all -1) keeps an
-    event's later points from repeating a shape; it can be empty if each event has one point. ``start`` (int64
-    [points + 1]) is filled even if ``rows`` (int32) is too short.
+    ``points`` is [points, 5]: the degrees and the unit vector. ``last_event`` [shapes] (all -1) keeps an
+    event's later points from repeating a shape; it can be empty if each event has one point. ``start``
+    [points + 1] is filled even if ``rows`` is too short.
     """
     count = tested = 0
     for i in range(len(event)):
@@ -254,8 +265,8 @@ def _test_points(arrays, first_grid, stop_grid, chosen, event, points, last_even
 
 
 @kernel
-def list_shapes(shapes, source, lat, lon, rows):  # type: ignore[no-untyped-def]
-    """Write the predicates that one point of a source satisfies to ``rows`` (int32 [shapes]); return their number."""
+def list_shapes(shapes: Shapes, source: Int, lat: float, lon: float, rows: Int32s) -> Int:
+    """Write the predicates that one point of a source satisfies to ``rows`` [shapes]; return their number."""
     arrays, count, point = shapes.arrays, np.int64(0), _with_vector(lat, lon)
     for grid in range(shapes.first_grid[source], shapes.first_grid[source + 1]):
         key = _cell_key(grid, arrays.grid_lat_level[grid], arrays.grid_lon_level[grid], lat, lon)
@@ -268,7 +279,7 @@ def list_shapes(shapes, source, lat, lon, rows):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def choose_shapes(arrays, members, place, lat, lon, rows):  # type: ignore[no-untyped-def]
+def choose_shapes(arrays: ShapeArrays, members: Int32s, place: Int32s, lat: float, lon: float, rows: Int32s) -> Int:
     """Do as `list_shapes`, but test only the shape at the ``place`` of each of the ``members``."""
     count, point = np.int64(0), _with_vector(lat, lon)
     for member in members:
@@ -278,13 +289,13 @@ def choose_shapes(arrays, members, place, lat, lon, rows):  # type: ignore[no-un
 
 
 @inlined
-def _with_vector(lat, lon):  # type: ignore[no-untyped-def]
+def _with_vector(lat: float, lon: float) -> tuple[float, float, float, float, float]:
     north, east = math.radians(lat), math.radians(lon)
     return lat, lon, math.cos(north) * math.cos(east), math.cos(north) * math.sin(east), math.sin(north)
 
 
 @inlined
-def _contains(arrays, shape, point):  # type: ignore[no-untyped-def]
+def _contains(arrays: ShapeArrays, shape: Int, point: tuple[float, float, float, float, float]) -> Bool:
     numbers, at = arrays.numbers, 4 * shape
     a, b, c, d = numbers[at], numbers[at + 1], numbers[at + 2], numbers[at + 3]
     if arrays.is_box[shape]:

@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import numpy as np
-import numpy.typing as npt
 
-from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.block.translation.side_indexes.evaluator import Results
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.primitives.jit.annotations import Int32s, Int64s, Integers
 
 MAX_PAIRS = 1 << 20
 """The number of (event, predicate) pairs, true or candidate, that are held at a time."""
-
-Integers = npt.NDArray[np.integer]
 
 
 class TooManyTruths(Exception):

@@ -11,6 +11,7 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     HITS,
     KEY_BYTES,
     TERMS,
+    TranslatedBlock,
     reserve,
 )
 from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, copy_term, log_derived
@@ -20,10 +21,14 @@ from tocsin.index.engines.block.translation.entries.pruning import MAX_KEY_BYTES
 from tocsin.index.engines.block.translation.functions.arithmetic import append_results
 from tocsin.index.engines.block.translation.functions.fields import has_added_types, is_in_value, is_type_name
 from tocsin.index.engines.block.translation.functions.recipes import FIELDS, reads_fields
-from tocsin.index.engines.block.translation.functions.text_steps import JOIN, append_texts
-from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
+from tocsin.index.engines.block.translation.functions.text_steps import JOIN
 from tocsin.index.engines.block.translation.strings.string_tests import find_needle_hits, has_needle_groups
+from tocsin.index.engines.block.translation.strings.text_terms import append_texts
+from tocsin.index.engines.block.translation.survivors.checks import TOO_MANY, list_survivors
+from tocsin.index.engines.block.translation.tables import Tables, TranslationScratch
+from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.primitives.columns.terms import find_key, home_slot
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND, copy_bytes
 
@@ -43,15 +48,22 @@ _DOT = ord(".")
 
 
 @kernel
-def derive_values(tables, scratch, evaluator, block, events, translated):  # type: ignore[no-untyped-def]
-    """Give the ``events`` (int32) an evaluator's attributes. Return a status; unless it is `DONE`, nothing is added."""
+def derive_values(
+    tables: Tables,
+    scratch: TranslationScratch,
+    evaluator: Int,
+    block: BlockArrays,
+    events: Int32s,
+    translated: TranslatedBlock,
+) -> Int:
+    """Give the ``events`` an evaluator's attributes. Return a status; unless it is `DONE`, nothing is added."""
     size, source = translated.size, np.int64(tables.recipes.source[evaluator])
     recipes, members = tables.recipes, np.int64(1)
     if not reads_fields(recipes, source):
         steps = recipes.steps[recipes.start[source]]
         if steps & JOIN and count_bytes(block, events, recipes.base[source], translated.ordinal) > MAX_TEXT_BYTES:
             return np.int64(DECLINED)
-        members = 1 if steps else recipes.start[source + 1] - recipes.start[source]  # type: ignore[assignment]
+        members = 1 if steps else recipes.start[source + 1] - recipes.start[source]
     before = size[TERMS], size[KEY_BYTES], size[ENTRIES], size[HITS]
     translated.clock[0] += 1
     for event in events:
@@ -69,7 +81,7 @@ def derive_values(tables, scratch, evaluator, block, events, translated):  # typ
 
 
 @kernel
-def count_bytes(block, events, attribute, ordinal):  # type: ignore[no-untyped-def]
+def count_bytes(block: BlockArrays, events: Int32s, attribute: Int, ordinal: Int32s) -> Int:
     """Return the size of the keys that the ``events`` have in the attribute with an ordinal."""
     total = np.int64(0)
     for event in events:
@@ -80,7 +92,15 @@ def count_bytes(block, events, attribute, ordinal):  # type: ignore[no-untyped-d
 
 
 @inlined
-def _derive_event(tables, scratch, source, chosen, block, event, translated):  # type: ignore[no-untyped-def]
+def _derive_event(
+    tables: Tables,
+    scratch: TranslationScratch,
+    source: Int,
+    chosen: Int,
+    block: BlockArrays,
+    event: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """The results for a term serve later events too, unless they come from programs, which read other attributes."""
     recipes, size, first = tables.recipes, translated.size, translated.size[ENTRIES]
     of_fields = reads_fields(recipes, source)
@@ -119,7 +139,9 @@ def _derive_event(tables, scratch, source, chosen, block, event, translated):  #
 
 
 @inlined
-def _derive_from_field(tables, scratch, block, event, term, translated):  # type: ignore[no-untyped-def]
+def _derive_from_field(
+    tables: Tables, scratch: TranslationScratch, block: BlockArrays, event: Int, term: Int, translated: TranslatedBlock
+) -> Int:
     """Follow the recipes of each prefix that the term's name is below."""
     prefixes, names, name = tables.recipes.prefixes, block.names, block.term_attribute[term]
     start = block.name_offsets[name]
@@ -135,7 +157,16 @@ def _derive_from_field(tables, scratch, block, event, term, translated):  # type
 
 
 @kernel
-def _follow_recipes(tables, scratch, source, chosen, block, event, term, translated):  # type: ignore[no-untyped-def]
+def _follow_recipes(
+    tables: Tables,
+    scratch: TranslationScratch,
+    source: Int,
+    chosen: Int,
+    block: BlockArrays,
+    event: Int,
+    term: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """Append the results of a source's recipes for one of the block's terms: all, or the ``chosen`` survivors."""
     recipes, size = tables.recipes, translated.size
     start, length = block.key_offsets[term], block.key_offsets[term + 1] - block.key_offsets[term]
@@ -167,7 +198,9 @@ def _follow_recipes(tables, scratch, source, chosen, block, event, term, transla
 
 
 @inlined
-def _test_results(tables, scratch, attribute, first, translated):  # type: ignore[no-untyped-def]
+def _test_results(
+    tables: Tables, scratch: TranslationScratch, attribute: Int, first: Int, translated: TranslatedBlock
+) -> Bool:
     """Find the predicates of an attribute's terms from ``first`` on. Return whether there was space.
 
     A term that can make no predicate true gets the attribute -1, and is removed if it is the last.

@@ -6,123 +6,55 @@ and `tocsin.index.engines.block.translation.side_indexes.proximity` measures the
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from functools import cache
-from typing import NamedTuple
-
 import numpy as np
 
-from tocsin.index.contract.arrays import Int32s, Int64s
-from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, KEY_BYTES, TERMS, reserve
+from tocsin.index.engines.block.matching.chunks.translated_block import (
+    ENTRIES,
+    KEY_BYTES,
+    TERMS,
+    TranslatedBlock,
+    reserve,
+)
 from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, add_truth
 from tocsin.index.engines.block.translation.functions.fields import has_added_types, is_in_value, is_type_name
-from tocsin.index.engines.block.translation.functions.recipes import EVERY_FIELD, base_ordinal, text_recipe
-from tocsin.index.engines.block.translation.functions.text_steps import STEM, apply_steps
+from tocsin.index.engines.block.translation.functions.recipes import EVERY_FIELD
+from tocsin.index.engines.block.translation.functions.text_steps import STEM
 from tocsin.index.engines.block.translation.functions.word_cache import stem_words
-from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
-from tocsin.index.engines.block.translation.side_indexes.proximity import (
-    Predicates,
-    Words,
-    is_near,
-    list_words,
-    sort_words,
+from tocsin.index.engines.block.translation.side_indexes.proximity import is_near, list_words, sort_words
+from tocsin.index.engines.block.translation.stand_in_tables.near import (
+    HEAD_BYTES,
+    MAX_CANDIDATES,
+    SEPARATOR_BYTE,
+    NearTables,
+    head_of,
 )
 from tocsin.index.engines.block.translation.stand_ins.deriving import MAX_TEXT_BYTES, count_bytes
+from tocsin.index.engines.block.translation.strings.text_terms import apply_steps
+from tocsin.index.engines.block.translation.survivors.checks import TOO_MANY, list_survivors
+from tocsin.index.engines.block.translation.tables import Tables, TranslationScratch
+from tocsin.index.events.block_arrays import BlockArrays
 from tocsin.index.primitives.columns.lower_bound import lower_bound
-from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
-from tocsin.index.primitives.jit.prepared import prepared
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, UInt8s
+from tocsin.index.primitives.jit.kernel import inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND, copy_bytes
-from tocsin.schemas.functions.words import SEPARATOR
-
-MAX_WORDS, MAX_CANDIDATES = 2048, 1 << 14
-"""The most words in a string, and the most candidates in a block. Beyond that, the nested index is faster."""
 
 _FEW_CANDIDATES, _MAX_SURVIVORS = 8, 32
 """After this many candidates of a string, the rest are replaced by the event's survivors, if it has at most so many."""
 
-_HEAD_BYTES, _MAX_ATTRIBUTES = 6, 1 << 12
-_SEPARATOR = ord(SEPARATOR)
 
-
-@bundle
-class NearTables(NamedTuple):
-    """The ``near`` predicates of a segment.
-
-    Attributes
-    ----------
-    ordinal, base, steps
-        int32 [attributes]: the ordinal and the recipe of each attribute of joined words.
-    head, listed, widths
-        int64 and int32: each `_head` in ascending order, and its predicate. ``widths`` has a bit for each width in use.
-    """
-
-    predicates: Predicates
-    ordinal: Int32s
-    base: Int32s
-    steps: Int32s
-    head: Int64s
-    listed: Int32s
-    widths: int
-
-    @classmethod
-    def of(cls, predicates: Predicates, names: Sequence[str], ordinal: Mapping[str, int]) -> NearTables:
-        """Index the predicates that search the attributes ``names``, or none unless each has a `text_recipe`."""
-        recipes = [recipe for recipe in map(text_recipe, names) if recipe]
-        if not len(names) == len(recipes) <= _MAX_ATTRIBUTES:
-            predicates, recipes = Predicates.empty(), []
-        side = np.arange(len(predicates.side_start) - 1).repeat(np.diff(predicates.side_start))
-        start, stop = predicates.keyword_start[:-1], predicates.keyword_start[1:]
-        text, width = np.zeros((2, len(side)), np.int64)
-        for at in range(_HEAD_BYTES):  # a head ends with its first word
-            more = np.flatnonzero((width == at) & (start + at < stop) & (text & 255 != _SEPARATOR))
-            text[more], width[more] = text[more] << 8 | predicates.keywords[start[more] + at], at + 1
-        head = _head(predicates.attribute[side // 2].astype(np.int64), width, text)
-        _, place, sharing = np.unique(head, return_inverse=True, return_counts=True)
-        cost = np.bincount(side, sharing[place] / width**2, 2 * len(predicates.row)).reshape(-1, 2)
-        chosen = np.flatnonzero(side % 2 == cost.argmin(axis=1)[side // 2])
-        chosen = chosen[np.argsort(head[chosen], kind="stable")]
-        return cls(
-            predicates,
-            np.array([ordinal[recipe.name] for recipe in recipes], np.int32),
-            np.array([base_ordinal(recipe, ordinal) for recipe in recipes], np.int32),
-            np.array([recipe.steps for recipe in recipes], np.int32),
-            head[chosen],
-            (side[chosen] // 2).astype(np.int32),
-            int(np.bitwise_or.reduce(1 << width[chosen])),
-        )
-
-
-@cache
-def no_near_tables() -> NearTables:
-    """Return the tables of a segment without ``near`` predicates."""
-    return prepared(NearTables.of(Predicates.empty(), [], {}))
-
-
-@bundle
-class NearScratch(NamedTuple):
-    """``clock`` (int64 [1]) advances for each string and each test. ``tested`` has each predicate's latest string."""
-
-    words: Words
-    clock: Int64s
-    tested: Int64s
-
-    @classmethod
-    def of(cls, tables: NearTables) -> NearScratch:
-        """Allocate the scratch space for a segment."""
-        count = len(tables.predicates.row)
-        return cls(Words.allocate(MAX_WORDS if count else 0), np.zeros(1, np.int64), np.zeros(count, np.int64))
-
-
-def _head(attribute: Int64s, width: Int64s, text: Int64s) -> Int64s:
-    return (attribute << 3 | width) << 8 * _HEAD_BYTES | text
-
-
-_compiled_head = inlined(_head)
+_compiled_head = inlined(head_of)
 
 
 @kernel
-def add_near_truths(tables, scratch, block, has_fields, events, translated):  # type: ignore[no-untyped-def]
-    """Add the true predicates of the ``events`` (int32), and return a status. Unless it is `DONE`, nothing is added."""
+def add_near_truths(
+    tables: Tables,
+    scratch: TranslationScratch,
+    block: BlockArrays,
+    has_fields: Int,
+    events: Int32s,
+    translated: TranslatedBlock,
+) -> Int:
+    """Add the true predicates of the ``events``, and return a status. Unless it is `DONE`, nothing is added."""
     near, size, budget = tables.near, translated.size, np.int64(MAX_CANDIDATES)
     before, reads_fields = (size[TERMS], size[ENTRIES]), False
     for base in near.base:
@@ -149,7 +81,7 @@ def add_near_truths(tables, scratch, block, has_fields, events, translated):  # 
 
 
 @inlined
-def _is_read(base, omits_types, block, term, translated):  # type: ignore[no-untyped-def]
+def _is_read(base: Int, omits_types: Bool, block: BlockArrays, term: Int, translated: TranslatedBlock) -> Bool:
     """Return whether one of the block's terms is a value of a base attribute."""
     if base != EVERY_FIELD:
         return translated.attribute[term] == base
@@ -159,7 +91,15 @@ def _is_read(base, omits_types, block, term, translated):  # type: ignore[no-unt
 
 
 @inlined
-def _join_words(tables, scratch, attribute, keys, start, stop, translated):  # type: ignore[no-untyped-def]
+def _join_words(
+    tables: Tables,
+    scratch: TranslationScratch,
+    attribute: Int,
+    keys: UInt8s,
+    start: Int,
+    stop: Int,
+    translated: TranslatedBlock,
+) -> tuple[Int, Int]:
     """Apply an attribute's steps to a key of the block, in the spare space. Return what `apply_steps` does."""
     to, steps = translated.size[KEY_BYTES], np.int64(tables.near.steps[attribute])
     if not reserve(translated, KEY_BYTES, stop - start):
@@ -172,7 +112,16 @@ def _join_words(tables, scratch, attribute, keys, start, stop, translated):  # t
 
 
 @inlined
-def _test_string(tables, scratch, attribute, joined, event, first, budget, translated):  # type: ignore[no-untyped-def]
+def _test_string(
+    tables: Tables,
+    scratch: TranslationScratch,
+    attribute: Int,
+    joined: tuple[Int, Int],
+    event: Int,
+    first: Int,
+    budget: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """Test the candidates of some joined words. Return the rest of the budget of candidates, or a status."""
     keys, words, clock, tested = translated.keys, scratch.near.words, scratch.near.clock, scratch.near.tested
     near, count, candidates = tables.near, list_words(keys, joined[0], joined[1], np.int64(0), words), 0
@@ -181,7 +130,7 @@ def _test_string(tables, scratch, attribute, joined, event, first, budget, trans
     string = clock[0] = clock[0] + 1
     for start in words.offset[:count]:
         text = width = np.int64(0)
-        while width < _HEAD_BYTES and text & 255 != _SEPARATOR:
+        while width < HEAD_BYTES and text & 255 != SEPARATOR_BYTE:
             text, width = text << 8 | np.int64(keys[start + width]), width + 1
             head = _compiled_head(attribute, width, text)
             i = lower_bound(near.head, 0, len(near.head), head) if near.widths >> width & 1 else len(near.head)
@@ -204,7 +153,15 @@ def _test_string(tables, scratch, attribute, joined, event, first, budget, trans
 
 
 @inlined
-def _test_survivors(tables, scratch, attribute, words, event, first, translated):  # type: ignore[no-untyped-def]
+def _test_survivors(
+    tables: Tables,
+    scratch: TranslationScratch,
+    attribute: Int,
+    words: Int,
+    event: Int,
+    first: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """Test an event's survivors on the sorted ``words`` of one of its strings, and return a status."""
     evaluator, most = np.int64(tables.near_evaluator), np.int64(_MAX_SURVIVORS)
     count = list_survivors(tables, scratch, evaluator, evaluator + 1, event, most, np.int64(0), translated)
@@ -217,7 +174,15 @@ def _test_survivors(tables, scratch, attribute, words, event, first, translated)
 
 
 @kernel
-def _test_predicate(near, scratch, predicate, words, event, first, translated):  # type: ignore[no-untyped-def]
+def _test_predicate(
+    near: NearTables,
+    scratch: TranslationScratch,
+    predicate: Int,
+    words: Int,
+    event: Int,
+    first: Int,
+    translated: TranslatedBlock,
+) -> Bool:
     """Add a predicate if it is true for the sorted ``words``. Return whether there was space."""
     scratch.near.clock[0] += 2
     if not is_near(near.predicates, predicate, translated.keys, words, scratch.near.words, scratch.near.clock[0]):

@@ -14,25 +14,36 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     KEY_BYTES,
     REQUESTS,
     TERMS,
+    TranslatedBlock,
     reserve,
 )
 from tocsin.index.engines.block.translation.entries.appending import DECLINED, DONE, NO_SPACE, add_truth
 from tocsin.index.engines.block.translation.entries.entry_table import fill_slots
 from tocsin.index.engines.block.translation.functions.recipes import NO_SOURCE, reads_fields
-from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
 from tocsin.index.engines.block.translation.side_indexes.points import COORDINATES, NO_POINT, find_names, read_point
 from tocsin.index.engines.block.translation.side_indexes.shapes import MAX_SURVIVORS, choose_shapes, list_shapes
 from tocsin.index.engines.block.translation.stand_ins.compared_values import add_comparisons
 from tocsin.index.engines.block.translation.stand_ins.deriving import derive_values
 from tocsin.index.engines.block.translation.stand_ins.element_conditions import add_element_truths
 from tocsin.index.engines.block.translation.stand_ins.near_words import add_near_truths
+from tocsin.index.engines.block.translation.survivors.checks import TOO_MANY, list_survivors
+from tocsin.index.engines.block.translation.tables import Tables, TranslationScratch
+from tocsin.index.events.block_arrays import BlockArrays
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 _SERVED = -1
 
 
 @kernel
-def serve_requests(tables, scratch, block, has_nodes, has_fields, translated):  # type: ignore[no-untyped-def]
+def serve_requests(
+    tables: Tables,
+    scratch: TranslationScratch,
+    block: BlockArrays,
+    has_nodes: Int,
+    has_fields: Int,
+    translated: TranslatedBlock,
+) -> Bool:
     """Serve what can be served, and remove those requests. Return whether there was space."""
     size, evaluators, stop = translated.size, translated.request_evaluator, scratch.request_stop
     count, first = size[REQUESTS], np.int64(0)
@@ -70,7 +81,7 @@ def serve_requests(tables, scratch, block, has_nodes, has_fields, translated):  
 
 
 @inlined
-def _group_requests(scratch, translated):  # type: ignore[no-untyped-def]
+def _group_requests(scratch: TranslationScratch, translated: TranslatedBlock) -> Int:
     """Sort the requests' events by evaluator. List the evaluators in ``scratch.called``, and return their number."""
     evaluators, stop = translated.request_evaluator[: translated.size[REQUESTS]], scratch.request_stop
     for evaluator in evaluators:
@@ -89,7 +100,14 @@ def _group_requests(scratch, translated):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def _add_shapes(tables, scratch, source, block, events, translated):  # type: ignore[no-untyped-def]
+def _add_shapes(
+    tables: Tables,
+    scratch: TranslationScratch,
+    source: Int,
+    block: BlockArrays,
+    events: Int32s,
+    translated: TranslatedBlock,
+) -> Int:
     """Add the true geo predicates of one source if `read_point` finds all its points, and return a status."""
     size, name_of, shapes = translated.size, translated.name_place, tables.shapes
     evaluator, most = tables.shapes_evaluator + source, np.int64(MAX_SURVIVORS)

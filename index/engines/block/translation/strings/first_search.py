@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, NOT_SEARCHED
-from tocsin.index.engines.block.translation.guards.checks import is_needed
+from tocsin.index.engines.block.matching.chunks.translated_block import ENTRIES, NOT_SEARCHED, TranslatedBlock
 from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_terms
 from tocsin.index.engines.block.translation.guards.stamps import CALLED, NEEDED
 from tocsin.index.engines.block.translation.strings.string_tests import find_needle_hits, has_needle_groups
+from tocsin.index.engines.block.translation.survivors.checks import is_needed
+from tocsin.index.engines.block.translation.tables import Tables, TranslationScratch
+from tocsin.index.primitives.jit.annotations import Bool, Int
 from tocsin.index.primitives.jit.kernel import kernel
 
 LONG_TEXT = 512
@@ -20,7 +22,7 @@ LONG_TEXT = 512
 
 
 @kernel
-def search_entries(tables, scratch, first, translated):  # type: ignore[no-untyped-def]
+def search_entries(tables: Tables, scratch: TranslationScratch, first: Int, translated: TranslatedBlock) -> Bool:
     """Search the entries from ``first`` on, except for terms of earlier events. Return whether there was space."""
     terms, guards = translated.log_term[first : translated.size[ENTRIES]], tables.needle_guards
     clock, verdicts = scratch.clock[0], scratch.needs_search

@@ -9,16 +9,13 @@ from __future__ import annotations
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import (
-    PostingArrays,
-    PredicateArrays,
-    ScoreArrays,
-)
-from tocsin.index.engines.block.matching.chunks.translated_block import EVENTS, PENDING, TERMS
+from tocsin.index.engines.block.format.layout import PostingArrays, PredicateArrays, ScoreArrays
+from tocsin.index.engines.block.matching.chunks.translated_block import EVENTS, PENDING, TERMS, TranslatedBlock
 from tocsin.index.engines.block.translation.guards.derivation import MENTION_WORDS, OPAQUE, list_mentions
 from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_grouped
 from tocsin.index.engines.block.translation.guards.programs import Programs, may_match
-from tocsin.index.engines.block.translation.strings.string_tests import StringTables
+from tocsin.index.engines.block.translation.tables import StringTables, Tables, TranslationScratch
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
 from tocsin.index.primitives.jit.kernel import kernel
 
 MAX_POSTINGS = 64
@@ -45,7 +42,7 @@ def list_pattern_postings(
 
 
 @kernel
-def drop_irrelevant(tables, scratch, translated):  # type: ignore[no-untyped-def]
+def drop_irrelevant(tables: Tables, scratch: TranslationScratch, translated: TranslatedBlock) -> None:
     """Drop pending pairs from a finished block that has the results of all its evaluators."""
     size, pending_term, first_pending = translated.size, translated.pending_term, translated.derived_first
     count = size[PENDING]
@@ -76,7 +73,9 @@ def drop_irrelevant(tables, scratch, translated):  # type: ignore[no-untyped-def
 
 
 @kernel
-def _may_matter(tables, scratch, test, terms, translated):  # type: ignore[no-untyped-def]
+def _may_matter(
+    tables: Tables, scratch: TranslationScratch, test: Int, terms: Int32s, translated: TranslatedBlock
+) -> Bool:
     """Return whether a posting that mentions a pattern, or one of the bucket ``~test``, may match the event.
 
     The answer is the same for all of the event's values, so it is found only once.

@@ -6,13 +6,12 @@ An attribute has two groups of needles: those for the value as it is, and those 
 from __future__ import annotations
 
 from functools import cache
-from typing import NamedTuple
 
 import numpy as np
 
 from tocsin.index.contract.arrays import load_group, read_only
 from tocsin.index.contract.engine import Parts
-from tocsin.index.engines.block.format.layout import NEEDLE_ARRAYS, Int32s, StringTestArrays
+from tocsin.index.engines.block.format.layout import NEEDLE_ARRAYS, StringTestArrays
 from tocsin.index.engines.block.matching.chunks.translated_block import (
     ENTRIES,
     EVENTS,
@@ -23,14 +22,17 @@ from tocsin.index.engines.block.matching.chunks.translated_block import (
     TranslatedBlock,
     reserve,
 )
-from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, add_survivors
+from tocsin.index.engines.block.translation.guards.derivation import Guards
 from tocsin.index.engines.block.translation.guards.facts import forget_terms, note_grouped
+from tocsin.index.engines.block.translation.survivors.checks import TOO_MANY, add_survivors
+from tocsin.index.engines.block.translation.tables import StringTables, Tables, TranslationScratch
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
 from tocsin.index.primitives.jit.callbacks import call_back
-from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
-from tocsin.index.primitives.text.case_maps import MAX_GROWTH, NO_MAP, CaseMap, fold_map, map_case
+from tocsin.index.primitives.jit.kernel import inlined, kernel
+from tocsin.index.primitives.text.case_maps import MAX_GROWTH, NO_MAP, fold_map, map_case
 from tocsin.index.primitives.text.needle_table import BEGIN, COLUMNS, END, FIRST_NEEDLE, WINDOW, NeedleTable
-from tocsin.index.primitives.text.pattern_index import PatternArrays, PatternIndex, decide_wildcards, find_literals
+from tocsin.index.primitives.text.pattern_index import PatternIndex, decide_wildcards, find_literals
 from tocsin.index.primitives.text.prefilter import choose_candidates, count_listed, list_candidates
 from tocsin.index.primitives.text.spans import KIND_BYTES, TEXT_KIND
 from tocsin.index.primitives.text.substrings import has_needles, search_needles
@@ -43,29 +45,6 @@ FEW_LISTED, _MEMBERS_PER_LISTED = 4, 8
 
 _SPARE_BYTES = 2 + WINDOW
 """A search needs space for the bytes around a text, and for a window beyond them."""
-
-
-@bundle
-class StringTables(NamedTuple):
-    """The string predicates of a segment, for kernels.
-
-    Attributes
-    ----------
-    evaluator
-        int32 [attributes]: the evaluator of each attribute's patterns, or -1 if it has none.
-    first_pattern, first_needle
-        The predicate ids of the first pattern and of the first needle.
-    few_listed
-        See `FEW_LISTED`.
-    """
-
-    needles: NeedleTable
-    fold: CaseMap
-    patterns: PatternArrays
-    evaluator: Int32s
-    first_pattern: int
-    first_needle: int
-    few_listed: int
 
 
 class StringTests:
@@ -120,13 +99,13 @@ def _without_predicates() -> tuple[NeedleTable, PatternIndex]:
 
 
 @inlined
-def has_needle_groups(tables, attribute):  # type: ignore[no-untyped-def]
+def has_needle_groups(tables: StringTables, attribute: Int) -> Bool:
     """Return whether an attribute has any needle."""
     return has_needles(tables.needles, 2 * attribute) or has_needles(tables.needles, 2 * attribute + 1)
 
 
 @kernel
-def find_needle_hits(tables, scratch, term, translated):  # type: ignore[no-untyped-def]
+def find_needle_hits(tables: StringTables, scratch: TranslationScratch, term: Int, translated: TranslatedBlock) -> Bool:
     """Add a term's hits among the needles of its attribute. Return False if they do not fit."""
     keys, start, stop = translated.keys, translated.key_offsets[term], translated.key_offsets[term + 1]
     translated.hit_start[term] = translated.size[HITS]
@@ -152,7 +131,9 @@ def find_needle_hits(tables, scratch, term, translated):  # type: ignore[no-unty
 
 
 @kernel
-def find_pattern_hits(tables, scratch, is_grouped, is_late, translated):  # type: ignore[no-untyped-def]
+def find_pattern_hits(
+    tables: Tables, scratch: TranslationScratch, is_grouped: Bool, is_late: Bool, translated: TranslatedBlock
+) -> Bool:
     """Add the hits and pending pairs of the terms that need their patterns. Return False if they do not fit.
 
     The attributes of `Tables.is_late` wait for the call that ``is_late``. Survivors are listed only if the block
@@ -195,7 +176,7 @@ def find_pattern_hits(tables, scratch, is_grouped, is_late, translated):  # type
 
 
 @inlined
-def _link_entries(translated):  # type: ignore[no-untyped-def]
+def _link_entries(translated: TranslatedBlock) -> None:
     """Link the entries of each term, from ``derived_first`` through ``sort_spare`` to -1. Neither is in use now."""
     translated.derived_first[: translated.size[TERMS]] = -1
     for entry in range(translated.size[ENTRIES]):
@@ -204,13 +185,21 @@ def _link_entries(translated):  # type: ignore[no-untyped-def]
 
 
 @inlined
-def _choose_survivors(tables, guards, scratch, group, term, listed, translated):  # type: ignore[no-untyped-def]
+def _choose_survivors(
+    tables: Tables,
+    guards: Guards,
+    scratch: TranslationScratch,
+    group: Int,
+    term: Int,
+    listed: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """Find a term's candidates among the survivors of the events that have it. Return their number, or `TOO_MANY`."""
     evaluator, events, count = np.int64(tables.strings.evaluator[group]), np.int64(0), np.int64(0)
     entry = np.int64(translated.derived_first[term])
     while entry >= 0:
         events, entry = events + 1, np.int64(translated.sort_spare[entry])
-    most = min(_MEMBERS_PER_LISTED * listed // max(events, 1), tables.sizes[evaluator] // 2)
+    most = min(_MEMBERS_PER_LISTED * listed // max(events, 1), tables.sizes[evaluator] // 2)  # type: ignore[operator]
     if most < guards.unguarded_start[evaluator + 1] - guards.unguarded_start[evaluator]:
         return np.int64(TOO_MANY)
     entry = np.int64(translated.derived_first[term])
@@ -230,13 +219,13 @@ def _choose_survivors(tables, guards, scratch, group, term, listed, translated):
 
 
 @inlined
-def _is_known(row, row_hit, translated):  # type: ignore[no-untyped-def]
+def _is_known(row: Int, row_hit: Int32s, translated: TranslatedBlock) -> Bool:
     size = translated.size
     return size[EVENTS] == 1 and row_hit[row] < size[HITS] and translated.hit_row[row_hit[row]] == row
 
 
 @inlined
-def _add_hit(term, row, row_hit, translated):  # type: ignore[no-untyped-def]
+def _add_hit(term: Int, row: Int, row_hit: Int32s, translated: TranslatedBlock) -> Bool:
     """Return whether there was space. One event needs one hit per predicate, to which ``row_hit`` points."""
     if _is_known(row, row_hit, translated):
         return True

@@ -11,8 +11,8 @@ from tocsin.index.contract.matches import Matches, MatchRows
 from tocsin.index.engines.block.matching.chunks.event_order import EventOrder
 from tocsin.index.engines.block.matching.collect.hit_order import collect_hits
 from tocsin.index.engines.block.matching.collect.results import Part, write_matches
+from tocsin.index.engines.block.matching.evaluation.hit_buffers import Hits
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists
-from tocsin.index.engines.block.matching.traversal.hits import Hits
 
 SUBSCRIPTIONS = 40
 FIRST = 7

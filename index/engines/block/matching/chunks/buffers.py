@@ -4,16 +4,105 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+import numpy as np
+
 from tocsin.index.contract.score_frames import ScoreFrames
-from tocsin.index.engines.block.format.layout import Float32s, Float64s, Int32s, Int64s, UInt16s, UInt32s, UInt64s
-from tocsin.index.engines.block.matching.evaluation.posting_eval import GatheredCells, Scratch
-from tocsin.index.engines.block.matching.scores.score_classes import ScoreClasses
+from tocsin.index.engines.block.simd import allocation
+from tocsin.index.engines.block.simd.compare import COMPARE_WIDTH
+from tocsin.index.primitives.jit.annotations import (
+    Float32s,
+    Float64s,
+    Int32s,
+    Int64s,
+    UInt8s,
+    UInt16s,
+    UInt32s,
+    UInt64s,
+)
 from tocsin.index.primitives.jit.kernel import bundle
+
+SELECTION_SIZE = COMPARE_WIDTH
+"""The largest number of events in a selection vector."""
+
+MAX_CLASSES = 8
+"""The number of classes that a stack frame can hold."""
 
 TOUCHED, HITS, UNSCORED, SINGLE, MATCHES, IS_DONE, SCORED, WRITTEN = PROGRESS = range(8)
 """The indices of `Buffers.progress`: the number of touched predicates; the `HitCounts` of the last hits found, and
 whether they were the last; and the two results of scoring them.
 """
+
+
+class GatheredCells(NamedTuple):
+    """The cells of the selected events, stored contiguously for SIMD comparison.
+
+    Attributes
+    ----------
+    group
+        int64 [1]: a counter that identifies the current group.
+    group_of
+        int64 [axes]: the value of that counter when the axis was last gathered.
+    cell
+        int32 [axes, SELECTION_SIZE].
+    """
+
+    group: Int64s
+    group_of: Int64s
+    cell: Int32s
+
+    @classmethod
+    def allocate(cls, axes: int) -> GatheredCells:
+        """Allocate the arrays for ``axes`` axes."""
+        return cls(np.zeros(1, np.int64), np.zeros(axes, np.int64), allocation.zeros((axes, SELECTION_SIZE), np.int32))
+
+
+class Scratch(NamedTuple):
+    """The result and the stack of the match program interpreters.
+
+    Attributes
+    ----------
+    mask
+        uint64 [W]: the matching events.
+    saved
+        uint64 [depth, 2, W]: the mask and the OR accumulator of each enclosing frame.
+    truths
+        uint8 [depth, 2]: the same for the scalar interpreter.
+    resume
+        int64 [depth]: the offset of each frame's POP.
+    """
+
+    mask: UInt64s
+    saved: UInt64s
+    truths: UInt8s
+    resume: Int64s
+
+
+class ScoreClasses(NamedTuple):
+    """The interpreter's stack, one frame per open AND or OR. The last frame is scratch space for products.
+
+    Attributes
+    ----------
+    conjunction, size
+        uint8, int64 [frames]: whether the frame is an AND, and its number of classes.
+    score, mask
+        int64 [frames, MAX_CLASSES], uint64 [frames, MAX_CLASSES, W]: the score and events of each disjoint class.
+    """
+
+    conjunction: UInt8s
+    size: Int64s
+    score: Int64s
+    mask: UInt64s
+
+    @classmethod
+    def of(cls, depth: int, words: int) -> ScoreClasses:
+        """Allocate a stack for programs nested ``depth`` deep and masks of ``words`` words."""
+        frames = depth + 2
+        return cls(
+            np.zeros(frames, np.uint8),
+            np.zeros(frames, np.int64),
+            np.zeros((frames, MAX_CLASSES), np.int64),
+            allocation.zeros((frames, MAX_CLASSES, words), np.uint64),
+        )
 
 
 @bundle

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from tocsin.index.engines.block.format.layout import PostingArrays, PredicateArrays, ScoreArrays
+from tocsin.index.engines.block.matching.chunks.buffers import Buffers
 from tocsin.index.engines.block.matching.chunks.entries import EventTerms
 from tocsin.index.engines.block.matching.chunks.masks import Chunk
 from tocsin.index.engines.block.matching.evaluation.ordinal_lists import OrdinalLists
-from tocsin.index.engines.block.matching.traversal.buffers import Buffers
 from tocsin.index.primitives.jit.kernel import bundle
 
 

@@ -1,22 +1,38 @@
-"""The kernel that prepares a chunk's tables, masks, bitsets and weights in one call, before any posting is read."""
+"""The kernels that prepare a chunk's tables, masks, bitsets and weights in one call, and clear its masks at the end."""
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
+from tocsin.index.engines.block.format.layout import MATCH_ALL
 from tocsin.index.engines.block.matching.chunks.entries import fill_weights, list_known_terms, list_range_values
 from tocsin.index.engines.block.matching.chunks.event_bitsets import fill_bitsets, fill_chunk_bitset, reset_bitsets
 from tocsin.index.engines.block.matching.chunks.masks import derive_eager_lists, derive_eager_ranges, scatter
 from tocsin.index.engines.block.matching.chunks.range_tables import fill_range_tables
 from tocsin.index.engines.block.matching.sorting.radix_sort import sort_ordinals
+from tocsin.index.primitives.jit.annotations import Bool, Bools, Int, Int64s, UInt64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
+    from tocsin.index.engines.block.matching.evaluation.context import MatchContext
 
 LAST_EPOCH = 2**31 - 1
 
 
 @kernel
-def fill_chunk(context, translated, order, first, stop, always_sort, use_bitsets):  # type: ignore[no-untyped-def]
-    """Start the chunk of the events ``order[first:stop]`` (int64); return the number of touched predicates.
+def fill_chunk(
+    context: MatchContext,
+    translated: TranslatedBlock,
+    order: Int64s,
+    first: Int,
+    stop: Int,
+    always_sort: Bool,
+    use_bitsets: Bool,
+) -> Int:
+    """Start the chunk of the events ``order[first:stop]``; return the number of touched predicates.
 
     Return -1 if the context's entries or range tables are too small; ``context.buffers.needed`` then has their sizes.
     ``always_sort`` is for `list_known_terms`. Bitsets pay off only if most postings must be tested, not when score
@@ -48,10 +64,22 @@ def fill_chunk(context, translated, order, first, stop, always_sort, use_bitsets
 
 
 @inlined
-def _fill_plain_mask(events, plain, mask):  # type: ignore[no-untyped-def]
-    """Pack ``plain`` (bool [events]) into ``mask`` (uint64 [W]); return the number of set bits."""
+def _fill_plain_mask(events: Int, plain: Bools, mask: UInt64s) -> Int:
+    """Pack ``plain`` [events] into ``mask`` [W]; return the number of set bits."""
     mask[:], n = 0, np.int64(0)
     for event in range(events):
         mask[event >> 6] |= np.uint64(plain[event]) << np.uint64(event & 63)
         n += np.int64(plain[event])
     return n
+
+
+@kernel
+def clear(context: MatchContext, n: Int) -> None:
+    """End a chunk by zeroing the masks of predicate 0, of its ``n`` touched predicates and of the lazy ones."""
+    masks, touched, lazy = context.chunk.masks, context.buffers.touched, context.chunk.lazy
+    masks[MATCH_ALL, :] = 0
+    for i in range(n):
+        masks[touched[i], :] = 0
+    for i in range(lazy[0]):
+        masks[lazy[i + 1], :] = 0
+    lazy[0] = 0

@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
-from tocsin.index.engines.block.translation.guards.checks import TOO_MANY, list_survivors
+from tocsin.index.engines.block.translation.survivors.checks import TOO_MANY, list_survivors
+from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
+    from tocsin.index.engines.block.translation.tables import Tables, TranslationScratch
 
 BATCH_MEMBERS = 64
 """A batch has at most this many survivors more than its first event, because each is evaluated for all its events."""
@@ -15,8 +22,17 @@ _MEMBERS_PER_TRUTH = 4
 
 
 @kernel
-def hash_survivors(tables, scratch, first, stop, events, most, hashes, translated):  # type: ignore[no-untyped-def]
-    """Give ``events`` with equal survivors equal ``hashes`` (both int64), which must start as zeros.
+def hash_survivors(
+    tables: Tables,
+    scratch: TranslationScratch,
+    first: Int,
+    stop: Int,
+    events: Int64s,
+    most: Int,
+    hashes: Int64s,
+    translated: TranslatedBlock,
+) -> None:
+    """Give ``events`` with equal survivors equal ``hashes``, which must start as zeros.
 
     The other arguments are those of `list_survivors`. It stops at an event that has too many, whose hash is the least.
     """
@@ -30,8 +46,16 @@ def hash_survivors(tables, scratch, first, stop, events, most, hashes, translate
 
 
 @kernel
-def list_batch(tables, scratch, first, stop, events, most, translated):  # type: ignore[no-untyped-def]
-    """List the survivors of some leading ``events`` (int64). Return the numbers of those events and of survivors.
+def list_batch(
+    tables: Tables,
+    scratch: TranslationScratch,
+    first: Int,
+    stop: Int,
+    events: Int64s,
+    most: Int,
+    translated: TranslatedBlock,
+) -> tuple[Int, Int]:
+    """List the survivors of some leading ``events``. Return the numbers of those events and of survivors.
 
     The arguments are those of `list_survivors`. If it finds an event to have too many, that is the result for all.
     """
@@ -49,8 +73,17 @@ def list_batch(tables, scratch, first, stop, events, most, translated):  # type:
 
 
 @kernel
-def list_pairs(tables, scratch, first, stop, events, most, pairs, translated):  # type: ignore[no-untyped-def]
-    """Write each event with the place of each of its survivors to ``pairs`` (int64 [2, capacity]).
+def list_pairs(
+    tables: Tables,
+    scratch: TranslationScratch,
+    first: Int,
+    stop: Int,
+    events: Int64s,
+    most: Int,
+    pairs: Int64s,
+    translated: TranslatedBlock,
+) -> Int:
+    """Write each event with the place of each of its survivors to ``pairs`` [2, capacity].
 
     Return their number, or `TOO_MANY` if they do not fit. The other arguments are those of `list_batch`.
     """
@@ -65,7 +98,18 @@ def list_pairs(tables, scratch, first, stop, events, most, pairs, translated):  
 
 
 @kernel
-def keep_survivors(tables, scratch, first, stop, event, start, rows, kept_start, kept, translated):  # type: ignore[no-untyped-def]
+def keep_survivors(
+    tables: Tables,
+    scratch: TranslationScratch,
+    first: Int,
+    stop: Int,
+    event: Int32s,
+    start: Int64s,
+    rows: Int32s,
+    kept_start: Int64s,
+    kept: Int32s,
+    translated: TranslatedBlock,
+) -> None:
     """Copy the arguments of `Results.add_truths`, without the predicates that are known not to survive."""
     survivors, listed = scratch.survivors, np.int64(TOO_MANY)
     count = kept_start[0] = np.int64(0)

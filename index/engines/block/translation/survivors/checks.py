@@ -8,37 +8,32 @@ as a limit, and decides only the survivors if they can be listed within it.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tocsin.index.engines.block.format.layout import LAST, NEGATED, ROW_SHIFT, Int32s, Int64s
+from tocsin.index.engines.block.format.layout import LAST, NEGATED, ROW_SHIFT, PredicateArrays
 from tocsin.index.engines.block.translation.guards.event_keys import list_keys
-from tocsin.index.engines.block.translation.guards.facts import forget_terms, is_true, note_hits, note_terms
+from tocsin.index.engines.block.translation.guards.facts import Facts, forget_terms, is_true, note_hits, note_terms
 from tocsin.index.engines.block.translation.guards.stamps import CALLED, NEEDED
 from tocsin.index.primitives.columns.lower_bound import lower_bound
-from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s
+from tocsin.index.primitives.jit.kernel import inlined, kernel
+
+if TYPE_CHECKING:
+    from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
+    from tocsin.index.engines.block.translation.guards.derivation import Guards
+    from tocsin.index.engines.block.translation.guards.members import Survivors
+    from tocsin.index.engines.block.translation.tables import Tables, TranslationScratch
 
 TOO_MANY = -1
 """In place of a number of survivors: the evaluator's index is cheaper."""
 
 
-@bundle
-class Survivors(NamedTuple):
-    """One thread's latest list of survivors. A member is in ``listed`` if its ``stamp`` equals ``clock[0]``."""
-
-    listed: Int32s
-    stamp: Int64s
-    clock: Int64s
-
-    @classmethod
-    def allocate(cls, members: int) -> Survivors:
-        """Allocate the space for a segment with this many members."""
-        return cls(np.empty(members, np.int32), np.zeros(members, np.int64), np.zeros(1, np.int64))
-
-
 @kernel
-def apply_guards(tables, scratch, translated, first, stop, count):  # type: ignore[no-untyped-def]
+def apply_guards(
+    tables: Tables, scratch: TranslationScratch, translated: TranslatedBlock, first: Int, stop: Int, count: Int
+) -> Int:
     """Mark the evaluators as needed that an event calls for or that have no triggers, if one of their guards holds.
 
     The event has the entries ``first`` to ``stop`` of the log. Evaluators without triggers are appended to the
@@ -64,7 +59,7 @@ def apply_guards(tables, scratch, translated, first, stop, count):  # type: igno
 
 
 @inlined
-def _has_input(attribute, terms, translated):  # type: ignore[no-untyped-def]
+def _has_input(attribute: Int, terms: Int32s, translated: TranslatedBlock) -> Bool:
     if attribute < 0:
         return True
     for term in terms:  # noqa: SIM110 -- compiled code
@@ -74,7 +69,14 @@ def _has_input(attribute, terms, translated):  # type: ignore[no-untyped-def]
 
 
 @kernel
-def is_needed(guards, evaluator, rows, scratch, terms, translated):  # type: ignore[no-untyped-def]
+def is_needed(
+    guards: Guards,
+    evaluator: Int,
+    rows: PredicateArrays,
+    scratch: TranslationScratch,
+    terms: Int32s,
+    translated: TranslatedBlock,
+) -> Bool:
     """Return whether one of an evaluator's guards holds for the event whose ``terms`` have just been noted."""
     for key in scratch.keys.listed[: list_keys(guards, scratch.facts, terms, translated, scratch.keys)]:
         stop = np.int64(guards.key_start[key + 1])
@@ -86,7 +88,16 @@ def is_needed(guards, evaluator, rows, scratch, terms, translated):  # type: ign
 
 
 @kernel
-def list_survivors(tables, scratch, first, stop, event, most, count, translated):  # type: ignore[no-untyped-def]
+def list_survivors(
+    tables: Tables,
+    scratch: TranslationScratch,
+    first: Int,
+    stop: Int,
+    event: Int,
+    most: Int,
+    count: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """Add an event's survivors of the evaluators ``first`` to ``stop`` to the ``count`` in ``scratch.survivors``.
 
     Return their new number, or `TOO_MANY` if more than ``most`` members would have to be considered.
@@ -103,7 +114,17 @@ def list_survivors(tables, scratch, first, stop, event, most, count, translated)
 
 
 @kernel
-def add_survivors(guards, rows, scratch, first, stop, terms, most, count, translated):  # type: ignore[no-untyped-def]
+def add_survivors(
+    guards: Guards,
+    rows: PredicateArrays,
+    scratch: TranslationScratch,
+    first: Int,
+    stop: Int,
+    terms: Int32s,
+    most: Int,
+    count: Int,
+    translated: TranslatedBlock,
+) -> Int:
     """Do as `list_survivors`, for any ``guards`` and for the event whose ``terms`` are noted."""
     facts, survivors = scratch.facts, scratch.survivors
     begin, end = guards.unguarded_start[first], guards.unguarded_start[stop]
@@ -124,7 +145,7 @@ def add_survivors(guards, rows, scratch, first, stop, terms, most, count, transl
 
 
 @inlined
-def _add_members(members, start, stop, count, survivors):  # type: ignore[no-untyped-def]
+def _add_members(members: Int32s, start: Int, stop: Int, count: Int, survivors: Survivors) -> Int:
     for member in members[start:stop]:
         if survivors.stamp[member] != survivors.clock[0]:
             survivors.stamp[member], survivors.listed[count] = survivors.clock[0], member
@@ -133,14 +154,16 @@ def _add_members(members, start, stop, count, survivors):  # type: ignore[no-unt
 
 
 @kernel
-def _note_event(facts, terms, translated):  # type: ignore[no-untyped-def]
+def _note_event(facts: Facts, terms: Int32s, translated: TranslatedBlock) -> None:
     note_terms(facts, terms, translated)
     for term in terms:
         note_hits(facts, translated.hit_row, translated.hit_start[term], translated.hit_stop[term])
 
 
 @inlined
-def _run_holds(guards, run, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+def _run_holds(
+    guards: Guards, run: Int, rows: PredicateArrays, facts: Facts, terms: Int32s, translated: TranslatedBlock
+) -> Bool:
     """Return whether a run is too long to test, or one of its guards holds for the event whose ``terms`` are noted."""
     first, stop = guards.run_start[run], guards.run_start[run + 1]
     if not 0 < stop - first <= guards.most:
@@ -152,7 +175,9 @@ def _run_holds(guards, run, rows, facts, terms, translated):  # type: ignore[no-
 
 
 @kernel
-def _holds(guards, guard, rows, facts, terms, translated):  # type: ignore[no-untyped-def]
+def _holds(
+    guards: Guards, guard: Int, rows: PredicateArrays, facts: Facts, terms: Int32s, translated: TranslatedBlock
+) -> Bool:
     union = False
     for word in guards.words[guards.begin[guard] : guards.end[guard]]:
         row = np.int64(word >> ROW_SHIFT)

@@ -1,0 +1,1 @@
+"""Tests the guards for an event, and lists the members of evaluators that survive them."""
