@@ -150,6 +150,7 @@ PATTERNS: dict[str, Family] = {
     "groups": lambda n: matches("(" * n + "a" + ")" * n),
     "like with single characters": lambda n: {"filter": "a like '" + "_" * n + "'"},
     "like with parts": lambda n: {"filter": "a like '" + "%a" * n + "'"},
+    "many long globs": lambda n: {"filter": " or ".join(f"a ilike '{'%abcdefghi' * 29}{i}'" for i in range(n))},
     "glob with stars": lambda n: {"filter": "a glob '" + "*?" * n + "'"},
     "glob ignoring case": lambda n: {"filter": "a glob '" + "k" * n + "' ignore case"},
 }
