@@ -239,6 +239,8 @@ def text_of(token: Token) -> str:
 
 
 def _number(token: Token) -> Number:
+    if len(token) < 19 and token.isdigit():  # a list can have half a million
+        return int(token)
     if any(mark in token for mark in ".eE"):
         number = float(token)
         if math.isinf(number):

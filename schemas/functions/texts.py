@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import lru_cache
 from typing import ClassVar, Final
 
 import re2
@@ -157,6 +158,11 @@ def prefix_bounds(text: str) -> tuple[str, str | None]:
     return text, head[:-1] + (_AFTER_SURROGATES if last == _BEFORE_SURROGATES else chr(ord(last) + 1))
 
 
+@lru_cache(1024)  # re2 takes several times as long as the rest of the translation
+def _escape(character: str) -> str:
+    return str(re2.escape(character))
+
+
 def glob_regex(pattern: str) -> str:
     """Translate a glob pattern into an RE2 regular expression, to be matched against a whole string.
 
@@ -184,7 +190,7 @@ def glob_regex(pattern: str) -> str:
             parts.append(part)
         else:
             character, position = _literal(pattern, position)
-            parts.append(re2.escape(character))
+            parts.append(_escape(character))
         position += 1
     return "".join(parts)
 
