@@ -53,6 +53,7 @@ OPTIONAL_KERNELS = (
     "tests/e2e/test_engines.py",
     "tests/index/engines/keywords/",
     "tests/index/engines/ranked/",
+    "tests/index/primitives/jit/test_annotations.py",
     "tests/stream/base/config/test_engine_setting.py",
 )
 """Tests that compile the optional engines. They run in one process, so that each kernel is compiled once."""

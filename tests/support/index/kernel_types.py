@@ -105,6 +105,8 @@ def _plain(kind):
 
 def fits(hint, kind):
     """Return whether an annotation describes a type of Numba. `Any` describes none."""
+    if hasattr(get_origin(hint), "__value__"):  # from NumPy 2.5 on, `NDArray` is an alias of a `type` statement
+        hint = get_origin(hint).__value__[get_args(hint)]
     kind, origin, members = _plain(kind), get_origin(hint), get_args(hint)
     if origin in (Union, UnionType) or isinstance(hint, TypeVar):
         return any(fits(member, kind) for member in members or hint.__constraints__)
