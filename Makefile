@@ -133,7 +133,7 @@ check: $(VENV)/.has-dev
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy --strict
-	! grep -rn --include='*.py' no-untyped-def index/ stream/ schemas/
+	! grep -rn --include='*.py' no-untyped-def index/ stream/ schemas/ src/ benchmarks/ examples/
 	$(BIN)/lint-imports
 	$(BIN)/python tests/check_imports.py
 

@@ -18,7 +18,7 @@ import re
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice, pairwise
 from pathlib import Path
@@ -40,11 +40,14 @@ from benchmarks.support.releases import job_command
 from benchmarks.support.results import require_folder
 from benchmarks.support.sampler import Watch
 from benchmarks.workloads.keywords import ATTRIBUTE
+from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.block.engine import BlockEngine
+from tocsin.index.events.observed.statistics import EventStatistics
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.segment import Segment, StoredSubscriptions, write_rows
 from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.records import Subscription
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.driver.job_process import JobProcess
@@ -253,10 +256,10 @@ class _Timed(BlockEngine):
 
     seconds = 0.0
 
-    def build(self, *args, **kwargs):  # type: ignore[no-untyped-def]
+    def build(self, subscriptions: Sequence[Subscription], statistics: EventStatistics | None = None) -> Parts:
         """Build one subscription to load the kernels, then time the real build."""
-        super().build(args[0][:1])
+        super().build(subscriptions[:1])
         began = time.process_time()
-        parts = super().build(*args, **kwargs)
+        parts = super().build(subscriptions, statistics)
         self.seconds = time.process_time() - began
         return parts

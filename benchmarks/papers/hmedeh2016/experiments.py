@@ -26,7 +26,7 @@ from benchmarks.papers.hmedeh2016.workload import (
 )
 from benchmarks.papers.sweep import sized
 from benchmarks.support.timing import Trial, processor, time_interleaved
-from tocsin.index.contract.arrays import Int64s
+from tocsin.index.contract.arrays import Int32s, Int64s
 from tocsin.index.engines.keywords.indexes.counting import copy_counters
 from tocsin.index.engines.keywords.indexes.decomposition import count_subsets
 from tocsin.index.engines.keywords.indexes.search import Items
@@ -187,8 +187,8 @@ def phase_times() -> Mapping[str, float]:
     return {name: span.cpu for name, span in zip(calls, spans, strict=True)}
 
 
-@njit
-def _sum_postings(list_start, list_set, terms):  # type: ignore[no-untyped-def]
+@njit()
+def _sum_postings(list_start: Int32s, list_set: Int32s, terms: Int32s) -> int:
     """Read the posting lists of the terms as CIL does, without touching a counter."""
     total = 0
     for term in terms:
