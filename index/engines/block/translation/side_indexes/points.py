@@ -204,7 +204,7 @@ def _sign_event(block: BlockArrays, event: Int, type_name: Int, name_of: Int64s)
                 return np.int64(-1)
             if kind >= 0:
                 kind = _kind_of_value(block, kind, name == type_name)
-            signature |= _compiled_code(name, kind) << _BITS * count  # type: ignore[arg-type]
+            signature |= _compiled_code(name, kind) << _BITS * count  # type: ignore[arg-type, operator]
             count += 1
     return signature
 
