@@ -32,11 +32,13 @@ FILE = RESULTS / "figures.json"
 
 LIBRARY = "library"
 JOB = "job"
+COMPARISON = "comparison"
 PARTS = {
     LIBRARY: ("library", "churn"),
-    JOB: ("jobs", "beside_peer", "under_updates", "loads", "alert_rounds", "alert_states", "alert_costs", "dataframes"),
+    JOB: ("jobs", "under_updates", "loads", "alert_rounds", "alert_states", "alert_costs", "dataframes"),
+    COMPARISON: ("beside_peer",),
 }
-"""The fields of `Figures` that are measured together."""
+"""The fields of `Figures` that are measured together. The comparison is that of the job with Kafka Streams."""
 
 
 class Setting(msgspec.Struct, frozen=True):

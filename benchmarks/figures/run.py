@@ -2,7 +2,7 @@
 
 The steps are the other benchmarks with fixed options. Results are stored after each step, and ``--resume`` continues an
 interrupted run if the machine and the product's code are the same. A trial with ``--scale`` or ``BENCH_RESULTS`` prints
-its tables and leaves the pages alone. With ``--only``, the other part keeps its figures, release and machine.
+its tables and leaves the pages alone. With ``--only``, the other parts keep their figures, release and machine.
 
 Command: ``python -m benchmarks.figures [--only job] [--resume | --report] [--scale 0.01]``
 """
@@ -29,7 +29,17 @@ from benchmarks.churn.peers import PEERS
 from benchmarks.dataframes.run import measure_sizes
 from benchmarks.figures.chart import draw_chart
 from benchmarks.figures.pages import PAGES, fill_page
-from benchmarks.figures.results import FILE, JOB, LIBRARY, PARTS, Figures, Setting, describe_setting, read_figures
+from benchmarks.figures.results import (
+    COMPARISON,
+    FILE,
+    JOB,
+    LIBRARY,
+    PARTS,
+    Figures,
+    Setting,
+    describe_setting,
+    read_figures,
+)
 from benchmarks.figures.tables import JOBS, LIMITED_WAIT, LOADED, ONE_SUBSCRIBER, THREADED, WORKLOADS, format_sections
 from benchmarks.formats import run as formats
 from benchmarks.harness.flights import flights
@@ -61,7 +71,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--resume", action="store_true", help="continue an interrupted run")
     choice.add_argument("--report", action="store_true", help="write the pages from the stored figures")
-    parser.add_argument("--only", choices=PARTS, help="measure this part, and keep the figures of the other")
+    parser.add_argument("--only", choices=PARTS, help="measure this part, and keep the figures of the others")
     parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for all sizes, for a trial")
     options = parser.parse_args(argv)
     if options.scale != 1 and not is_redirected():
@@ -110,7 +120,11 @@ def _measure(scale: float, only: str | None, resume: bool) -> Figures:
             f"the processors are {busy:.0f} % busy; stop other work, or set {VARIABLE}=FOLDER for a trial"
         )
     console = Console()
-    steps = {LIBRARY: _measure_library(figures), JOB: _measure_job(figures, console)}
+    steps = {
+        LIBRARY: _measure_library(figures),
+        JOB: _measure_job(figures, console),
+        COMPARISON: _measure_comparison(figures, console),
+    }
     began = time.monotonic()
     for part in parts:
         for step in steps[part]:
@@ -151,7 +165,6 @@ def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
             sizes = Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS, _warm_up(scale))
             [figures.jobs[name]] = backlog.measure_jobs(workload(), [contender], top, sizes, console)
             yield name
-    yield from _measure_beside_peer(figures, console)
     if not figures.under_updates:
         figures.under_updates = list(_measure_under_updates(scale))
         yield "the job under updates"
@@ -185,8 +198,8 @@ def _warm_up(scale: float) -> float:
     return max(WARM_UP_SECONDS * scale, 10)
 
 
-def _measure_beside_peer(figures: Figures, console: Console) -> Iterator[str]:
-    scale = figures.settings[JOB].scale
+def _measure_comparison(figures: Figures, console: Console) -> Iterator[str]:
+    scale = figures.settings[COMPARISON].scale
     for name, events in PEER_BACKLOGS.items():
         if name not in figures.beside_peer:
             seconds = max(8 * scale, 1)

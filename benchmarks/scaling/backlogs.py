@@ -42,6 +42,7 @@ from tocsin.stream.commit.trace import BatchTrace
 FILE = RESULTS / "simulated-backlogs.json"
 
 PRESENT = "present"
+IDEAL = "Ideal"
 COMMITS = ("driver", "auto")
 
 CORES = 16
@@ -110,7 +111,7 @@ def simulate_columns(commits: Sequence[str], sources: Mapping[str, Path], consol
     """Return the columns of the table by their titles. The ideal is among them, because it changes with the costs."""
     columns = {f"`{commit}`": simulate(commit, sources, console) for commit in commits}
     columns[f"`{commits[-1]}`, not split"] = simulate(commits[-1], {PRESENT: sources[PRESENT]}, console, splits=False)
-    return columns | {"Ideal": {name: {PRESENT: [case.ideal_rate]} for name, case in SIMULATED.items()}}
+    return columns | {IDEAL: {name: {PRESENT: [case.ideal_rate]} for name, case in SIMULATED.items()}}
 
 
 def simulate(commit: str, sources: Mapping[str, Path], console: Console, splits: bool = True) -> Results:
@@ -160,10 +161,15 @@ def measure_real(commit: str, sources: Mapping[str, Path], console: Console) -> 
 
 
 def format_simulation(file: Path) -> dict[str, str]:
-    """Return the stored simulation's table by its name in the pages."""
+    """Return the stored simulation's table by its name in the pages. It gives shares, because the costs are assumed."""
     columns = read_json(file, dict[str, Results], "run python -m benchmarks.scaling.backlogs")
-    lines = [[name, *(format_median(cases[name][PRESENT]) for cases in columns.values())] for name in SIMULATED]
-    return {"simulated-backlogs": format_figures([f"Events/s on {CORES} cores, **simulated**", *columns], lines)}
+    ideal = columns.pop(IDEAL)
+    lines = [
+        [name, *(f"{100 * cases[name][PRESENT][0] / ideal[name][PRESENT][0]:.0f}" for cases in columns.values())]
+        for name in SIMULATED
+    ]
+    header = [f"% of the ideal rate on {CORES} cores, **simulated**", *columns]
+    return {"simulated-backlogs": format_figures(header, lines)}
 
 
 def _format_comparison(title: str, cases: Results) -> str:

@@ -28,7 +28,7 @@ from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, SUBSCRIPTIONS_PAU
 
 TOP = 10
 EVENT_SECONDS = 106e-6
-"""The CPU time in which the JVM and a worker read and match a flight with that limit, from the published figures."""
+"""The assumed CPU time in which the JVM and a worker read and match a flight with that limit: that of a 2 GHz Xeon."""
 
 EVENTS_PER_PARTITION = 4_000
 """In a large micro-batch. A core matches about so many in the time of one."""

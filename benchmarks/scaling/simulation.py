@@ -16,7 +16,7 @@ from typing import Any
 WEIGHT = 200
 
 DRIVER_WRITING = 3.0e-6
-"""The CPU seconds in which the driver writes a notification, from the published serial costs."""
+"""The assumed CPU time in which the driver writes a notification: that of a 2 GHz Xeon."""
 
 TASK_WRITING = 0.7 * DRIVER_WRITING
 """The same in a task. The published figures do not separate it from matching, so only its ratio was measured."""

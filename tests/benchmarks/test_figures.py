@@ -4,7 +4,7 @@ import pytest
 
 from benchmarks.figures import run
 from benchmarks.figures.pages import PAGES, fill_page
-from benchmarks.figures.results import JOB, LIBRARY, PARTS, Figures, Setting, read_figures
+from benchmarks.figures.results import COMPARISON, JOB, LIBRARY, PARTS, Figures, Setting, read_figures
 from benchmarks.figures.tables import format_sections
 from benchmarks.formats import run as formats
 from benchmarks.scaling.backlogs import format_simulation
@@ -15,6 +15,7 @@ from benchmarks.support.samples import format_ratio, format_rounded, format_spre
 from tocsin.schemas.errors import TocsinError
 
 STORED = ROOT / "benchmarks" / "results" / "figures.json"
+RESULT_FIELDS = [field for fields in PARTS.values() for field in fields]
 
 
 def test_the_pages_have_every_table_of_the_stored_run():
@@ -23,7 +24,7 @@ def test_the_pages_have_every_table_of_the_stored_run():
     sections["formats"] = formats.format_costs(read_rows(STORED.with_name("formats.json"), formats.Row))
     sections |= format_simulation(STORED.with_name("simulated-backlogs.json"))
     pages = [page.read_text(encoding="utf-8") for page in PAGES]
-    assert [figures.settings[part].scale for part in PARTS] == [1, 1]
+    assert {figures.settings[part].scale for part in PARTS} == {1}
     assert [fill_page(page, sections) for page in pages] == pages
     assert [name for name, text in sections.items() if text not in "".join(pages)] == []
 
@@ -52,7 +53,7 @@ def test_a_run_is_published_only_after_its_last_step(part, tmp_path, monkeypatch
     assert format_sections(read_figures(run.FILE)) == format_sections(stored)
 
 
-@pytest.mark.parametrize("field", ["settings", *PARTS[LIBRARY], *PARTS[JOB]])
+@pytest.mark.parametrize("field", ["settings", *RESULT_FIELDS])
 def test_figures_without_a_result_are_not_published(field):
     figures = read_figures(STORED)
     getattr(figures, field).clear()
@@ -61,10 +62,10 @@ def test_figures_without_a_result_are_not_published(field):
 
 
 def test_each_result_belongs_to_one_part():
-    assert sorted(["settings", "unfinished", *PARTS[LIBRARY], *PARTS[JOB]]) == sorted(Figures.__struct_fields__)
+    assert sorted(["settings", "unfinished", *RESULT_FIELDS]) == sorted(Figures.__struct_fields__)
 
 
-@pytest.mark.parametrize(("measured", "kept"), [(JOB, LIBRARY), (LIBRARY, JOB)])
+@pytest.mark.parametrize(("measured", "kept"), [(JOB, LIBRARY), (LIBRARY, COMPARISON), (COMPARISON, JOB)])
 def test_measuring_one_part_keeps_the_figures_and_the_setting_of_the_other(measured, kept, tmp_path, monkeypatch):
     monkeypatch.setattr(run, "FILE", tmp_path / STORED.name)
     stored = read_figures(STORED)
@@ -82,7 +83,7 @@ def test_measuring_one_part_keeps_the_figures_and_the_setting_of_the_other(measu
     write_json(run.FILE, figures)
     assert run.prepare_figures(setting, [measured], resume=True) == figures
     with pytest.raises(TocsinError, match=f"the {kept}'s stored figures are for another"):
-        run.prepare_figures(setting, list(PARTS), resume=True)
+        run.prepare_figures(setting, [measured, kept], resume=True)
 
 
 @pytest.mark.parametrize("read", [read_figures, read_scaling, format_simulation])
