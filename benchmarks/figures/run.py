@@ -72,7 +72,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     choice.add_argument("--resume", action="store_true", help="continue an interrupted run")
     choice.add_argument("--report", action="store_true", help="write the pages from the stored figures")
     parser.add_argument("--only", choices=PARTS, help="measure this part, and keep the figures of the others")
-    parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for all sizes, for a trial")
+    parser.add_argument("--scale", type=command.amount, default=1.0, help="factor for the sizes, for a trial")
     options = parser.parse_args(argv)
     if options.scale != 1 and not is_redirected():
         parser.error(f"a trial would replace the published figures; set {VARIABLE}=FOLDER")
@@ -203,7 +203,8 @@ def _measure_comparison(figures: Figures, console: Console) -> Iterator[str]:
     for name, events in PEER_BACKLOGS.items():
         if name not in figures.beside_peer:
             seconds = max(8 * scale, 1)
-            sizes = Effort(round(100_000 * scale), round(events * scale), seconds, PEER_ROUNDS, _warm_up(scale))
+            # A trial keeps all subscriptions. With fewer, a burst of "few" can have no match to time.
+            sizes = Effort(100_000, round(events * scale), seconds, PEER_ROUNDS, _warm_up(scale))
             contenders = [STREAMS, "driver"] if name in WIDE else [STREAMS, "driver", "auto"]
             figures.beside_peer[name] = list(backlog.measure_patterns(name, contenders, sizes, console))
             yield f"the job beside its peer, on the workload {name!r}"
