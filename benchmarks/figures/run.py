@@ -62,7 +62,7 @@ BUSY_PERCENT = 15
 
 PEER_ROUNDS = 5
 PEER_BACKLOGS = {"many": 150_000, "few": 300_000} | dict.fromkeys(WIDE, 100_000)
-"""The events in a backlog of each workload. Each takes about ten seconds."""
+"""The events in a backlog of each workload. Each takes about ten seconds on a slow processor."""
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -161,7 +161,7 @@ def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
     workload = cache(lambda: flights(scaled(100_000), console))
     for name, (contender, top) in JOBS.items():
         if name not in figures.jobs:
-            events = 400_000 if top <= 1 else 200_000  # both take 10 to 20 seconds
+            events = 400_000 if top <= 1 else 200_000  # 10 to 20 seconds on a slow processor
             sizes = Effort(scaled(100_000), scaled(events), max(8 * scale, 1), ROUNDS, _warm_up(scale))
             [figures.jobs[name]] = backlog.measure_jobs(workload(), [contender], top, sizes, console)
             yield name

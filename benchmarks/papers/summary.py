@@ -63,8 +63,7 @@ SUMMARIES = {
         "POT is far smaller than published, and slower than RIL at 10 million. Time is not linear in the "
         "subscriptions. Some node counts and the differences between the CIL variants.",
         "A trie node takes 20 bytes instead of about 128. Our items are generated. Small differences in time are "
-        "within the machine's drift. At 100 million, POT was 1.2 times as fast as RIL in an earlier run of "
-        "`python -m benchmarks.keywords headline`.",
+        "within the machine's drift.",
         "Term frequencies are interpolated from the paper's table 4, and an item's terms are independent. Weights are "
         "uniform. Up to 10 million subscriptions instead of 100 million.",
     ),
