@@ -82,6 +82,7 @@ def measure(scale: float, rounds: int = ROUNDS) -> list[Row]:
     times: dict[tuple[str, Body], Samples] = {case: [] for case in cases}
     with prepared_tasks(cases, scale) as (tasks, batches), no_garbage_collection():
         for _ in range(rounds):
+            tasks[0]()  # the first task after the previous round's last one can take several times as long
             for case, task in zip(cases, tasks, strict=True):
                 started = time.thread_time()
                 task()
