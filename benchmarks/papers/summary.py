@@ -25,13 +25,14 @@ SUMMARIES = {
     "whang2009": Summary(
         "Whang",
         "The K-index's time grows more slowly with the match probability than Le Subscribe's. Its time and SIFT's grow "
-        "as published with the size of a DNF. Ranking speeds up CNFs by 39 to 51 % (published: 35 to 45).",
-        "The K-index is slower than SIFT and Le Subscribe, and about as fast as a scan. The dimension has no "
-        "measurable effect. Le Subscribe's time grows least with the size of a DNF, not most. Ranking speeds up DNFs "
+        "as published with the size of a DNF. It is slightly faster with fewer dimensions. Ranking speeds up CNFs by "
+        "28 to 41 % (published: 35 to 45).",
+        "The K-index is slower than SIFT and Le Subscribe, and about as fast as a scan. Le Subscribe is no slower "
+        "with fewer dimensions, and its time grows least with the size of a DNF, not most. Ranking speeds up DNFs "
         "even with few matches.",
         "At the stated match probability it reads 64 to 91 % of an event's postings, for skews of 1.1 to 2, and each "
         "costs several times as much as in SIFT. It is over ten times as fast as counting in our control, where at "
-        "most 0.05 % match. With 80 % of duplicates or more, it overtakes the baselines that index each one. "
+        "most 0.05 % match. With 95 % of duplicates or more, it overtakes the baselines that index each one. "
         "Without ranking, our engines still score every match.",
         "Up to 100,000 expressions instead of a million, so fewer conjunctions are duplicates. One Zipf exponent, the "
         "*skew*, for attributes, value lists and values: 1.3, the highest that allows the CNFs' stated match "
@@ -61,7 +62,7 @@ SUMMARIES = {
         "Hmedeh",
         "Most node counts and their models. Memory is linear. RIL and POT are much faster than CIL.",
         "POT is far smaller than published, and slower than RIL at 10 million. Time is not linear in the "
-        "subscriptions. Some node counts and the differences between the CIL variants.",
+        "subscriptions. Some node counts, the memory of decomposition and the order of the insertion times.",
         "A trie node takes 20 bytes instead of about 128. Our items are generated. Small differences in time are "
         "within the machine's drift.",
         "Term frequencies are interpolated from the paper's table 4, and an item's terms are independent. Weights are "
