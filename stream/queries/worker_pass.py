@@ -30,7 +30,7 @@ LONGEST_PAUSE_SECONDS = 10.0
 UNFIT_WORKER_SECONDS = 2.0
 
 DEAD_WORKER_PASSES = os.cpu_count() or 1
-"""Spark hands out an idle worker that was killed until the system has reaped it, and each use costs a task attempt.
+"""Each idle worker that was killed can cost a task attempt before Spark has discarded it.
 A core has at most two idle workers, so this many failed passes use them all up."""
 
 Rows = list[pa.RecordBatch]
@@ -131,6 +131,8 @@ def _attempt_passes(
 
 def _is_dead_worker(message: str) -> bool:
     """Return whether a task failed because its worker was gone before it had read its input."""
+    if "PythonWorkerFactory.stopWorker" in message:  # Spark discards a dead worker through its daemon, which died too
+        return True
     return "Python worker exited unexpectedly" in message and "Broken pipe" in message
 
 

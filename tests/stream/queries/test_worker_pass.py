@@ -37,11 +37,18 @@ def test_the_reason_for_a_retry_is_published_until_a_pass_succeeds() -> None:
     assert (seen, progress.postponements) == ([[], ["the registry does not answer"]], {})
 
 
-def test_a_pass_that_only_met_dead_workers_is_repeated_a_few_times(monkeypatch: pytest.MonkeyPatch) -> None:
+DEAD_WORKER = "Python worker exited unexpectedly (crashed).\nCaused by: java.io.IOException: Broken pipe"
+DEAD_DAEMON = """Caused by: java.io.IOException: Stream closed
+\tat org.apache.spark.api.python.PythonWorkerFactory.stopWorker(PythonWorkerFactory.scala:497)
+\tat org.apache.spark.api.python.PythonWorkerFactory.create(PythonWorkerFactory.scala:149)"""
+
+
+@pytest.mark.parametrize("message", [DEAD_WORKER, DEAD_DAEMON], ids=["worker", "daemon"])
+def test_a_pass_that_only_met_dead_workers_is_repeated_a_few_times(message, monkeypatch) -> None:
     monkeypatch.setattr(worker_pass, "DEAD_WORKER_PASSES", 2)
-    dead = RuntimeError("Python worker exited unexpectedly (crashed).\nCaused by: java.io.IOException: Broken pipe")
+    dead = RuntimeError(message)
     assert run(Passes(dead, dead, [ANSWER]), []) == [b"value"]
-    with pytest.raises(RuntimeError, match="Broken pipe"):
+    with pytest.raises(RuntimeError, match="IOException"):
         run(Passes(dead, dead, dead, [ANSWER]), [])
 
 
