@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from tocsin.index.segments.manifest import latest_since
 from tocsin.index.segments.run_pin import RunPin
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts.feed import AlertFeed
@@ -152,7 +153,7 @@ class ActiveRun:
         context, prepared, plans = self._context, self._prepared, self._plans()
         settings, topics, stop = context.settings, context.settings.topics, context.stop
         beats = Heartbeat(spark, settings.job.heartbeat_seconds, context.metrics.idle_seconds)
-        with beats, ExitStack() as later, stop_on_error(context, queries, tenure):
+        with beats, ExitStack() as later, stop_on_error(context, queries, tenure), report_lost_index(prepared):
             awake = wake(spark)
             queries.start(plans.subscriptions(), source_options(settings))
 
@@ -250,6 +251,23 @@ def end_queries(queries: RunningQueries, stop: StopRequest, when_finished: Calla
             stop.begin(error)
     if stop.error is error:
         raise error
+
+
+@contextmanager
+def report_lost_index(prepared: StartupState) -> Iterator[None]:
+    """Replace an error of the block with `IndexGone` if a local index directory has been removed.
+
+    Whatever uses the directory next fails with an error of its own. That can be Spark, which has a checkpoint there.
+    """
+    try:
+        yield
+    except Stopping:
+        raise
+    except Exception:
+        if not prepared.owner:  # an object store could take long to answer
+            with suppress(OSError):
+                latest_since(prepared.writer.layout, prepared.progress.version)
+        raise
 
 
 @contextmanager

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
@@ -9,12 +10,14 @@ from typing import Any
 
 import pytest
 
+from tocsin import Matcher
+from tocsin.index.segments.manifest import IndexGone, latest_version
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.stop import StopRequest
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.commit.progress import Stopping
+from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.driver import active_run
-from tocsin.stream.driver.active_run import Tenure, end_queries, stop_on_error
+from tocsin.stream.driver.active_run import Tenure, end_queries, report_lost_index, stop_on_error
 from tocsin.stream.driver.context import JobContext
 from tocsin.stream.driver.hosts import ProcessHost
 
@@ -87,3 +90,20 @@ def test_requested_stop_sets_the_state_to_stopping(tmp_path: Path) -> None:
     assert job.state.health().state == "stopping"
     assert job.stop._error is None
     job.stop.done()
+
+
+def test_a_failure_after_the_index_was_removed_names_the_removal(tmp_path: Path) -> None:
+    index = tmp_path / "index"
+    matcher = Matcher()
+    matcher.add("a", "a = 1")
+    matcher.save(index)
+    progress = IndexProgress(latest_version(index), {})
+    prepared = SimpleNamespace(owner="", writer=SimpleNamespace(layout=index), progress=progress)
+    error = TocsinError("the query on subscriptions failed: File file:index/progress/commits/.0.tmp does not exist")
+    with pytest.raises(TocsinError, match="the query on"), report_lost_index(prepared):
+        raise error
+    shutil.rmtree(index)
+    with pytest.raises(IndexGone, match="was removed or replaced"), report_lost_index(prepared):
+        raise error
+    with pytest.raises(Stopping), report_lost_index(prepared):
+        raise Stopping
