@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from tocsin.index.segments.manifest import latest_since
+from tocsin.index.segments.manifest import IndexGone, latest_since
 from tocsin.index.segments.run_pin import RunPin
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts.feed import AlertFeed
@@ -255,7 +255,7 @@ def end_queries(queries: RunningQueries, stop: StopRequest, when_finished: Calla
 
 @contextmanager
 def report_lost_index(prepared: StartupState) -> Iterator[None]:
-    """Replace an error of the block with `IndexGone` if a local index directory has been removed.
+    """Replace an error of the block with `IndexGone` if a local index has been removed after its first version.
 
     Whatever uses the directory next fails with an error of its own. That can be Spark, which has a checkpoint there.
     """
@@ -265,8 +265,12 @@ def report_lost_index(prepared: StartupState) -> Iterator[None]:
         raise
     except Exception:
         if not prepared.owner:  # an object store could take long to answer
-            with suppress(OSError):
+            try:
                 latest_since(prepared.writer.layout, prepared.progress.version)
+            except IndexGone:
+                raise
+            except TocsinError:
+                pass  # the directory is unreadable, which must not hide the first error
         raise
 
 

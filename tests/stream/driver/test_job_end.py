@@ -107,3 +107,6 @@ def test_a_failure_after_the_index_was_removed_names_the_removal(tmp_path: Path)
         raise error
     with pytest.raises(Stopping), report_lost_index(prepared):
         raise Stopping
+    index.touch()  # listing it now fails
+    with pytest.raises(TocsinError, match="the query on"), report_lost_index(prepared):
+        raise error
