@@ -48,8 +48,9 @@ def test_a_pass_that_only_met_dead_workers_is_repeated_a_few_times(message, monk
     monkeypatch.setattr(worker_pass, "DEAD_WORKER_PASSES", 2)
     dead = RuntimeError(message)
     assert run(Passes(dead, dead, [ANSWER]), []) == [b"value"]
-    with pytest.raises(RuntimeError, match="IOException"):
+    with pytest.raises(RuntimeError) as caught:
         run(Passes(dead, dead, dead, [ANSWER]), [])
+    assert caught.value is dead
 
 
 def test_stop_interrupts_the_retries() -> None:
