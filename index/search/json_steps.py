@@ -44,6 +44,7 @@ class JsonSteps:
     """
 
     def __init__(self, searcher: Searcher, projection: Projection, limits: Limits) -> None:
+        self._projection = projection
         self._buffers = buffers = ScanBuffers(projection, ScanSettings(limits, JSON_SCANNER.max_depth, None), True)
         self._grows, self.is_exhausted, query = bool(projection.prefixes), False, searcher.query.value
         data, self._offsets = np.empty(MAX_BYTES, np.uint8), np.zeros(MAX_EVENTS + 1, np.int64)
@@ -85,7 +86,7 @@ class JsonSteps:
         """Do the work at which the scan has paused, and return whether its entries can be encoded."""
         self.is_exhausted = status == NO_SPACE and self._grows
         if status == HAS_NEW_NAMES:
-            self._buffers.select_names()
+            self._buffers.select_names(self._projection)
             self._records[KNOWN_NAMES] = self._buffers.scan.names.size.item()
         return status == HAS_NEW_NAMES
 

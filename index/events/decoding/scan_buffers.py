@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable
 from typing import NamedTuple, cast
 
@@ -93,8 +94,9 @@ class ScanBuffers:
         room: int = 1,
     ) -> None:
         pool, limits = BufferPool.of(projection, settings), settings.limits
-        self._projection, self._is_hidden, self._known = projection, settings.is_hidden, len(pool.listed)
-        self._pool = pool if is_pooled else None
+        self._is_hidden, self._known = settings.is_hidden, len(pool.listed)
+        # A reference to the pool or its projection would make a cycle, and keep the arrays until a garbage collection.
+        self._pool = weakref.ref(pool) if is_pooled else None
         table = seeded_table(pool.listed, room * FIRST_NAMES) if projection.prefixes else projection.table
         depth = min(limits.depth - 1, settings.max_depth)  # a converted value may be a list, which is one more level
         entries, names = size + room, len(table.offsets)
@@ -131,15 +133,15 @@ class ScanBuffers:
         arrays.is_wanted[: self._known] = pool.is_wanted
         self.scan, self.entries = (prepared(scan), prepared(arrays)) if is_pooled else (scan, arrays)
 
-    def select_names(self) -> None:
-        """Decide which of the names that are new in the table belong in a block."""
+    def select_names(self, projection: Projection) -> None:
+        """Decide which of the names that are new in the table belong in a block of the buffers' ``projection``."""
         table = self.scan.names
         if (count := table.size.item()) > self._known:
             names = table.names(np.arange(self._known, count))
-            self.entries.is_wanted[self._known : count] = _are_wanted(names, self._projection, self._is_hidden)
+            self.entries.is_wanted[self._known : count] = _are_wanted(names, projection, self._is_hidden)
             self._known = count
 
     def release(self) -> None:
         """Let another scan use the buffers."""
-        if self._pool is not None:
-            self._pool.append(self)
+        if self._pool is not None and (pool := self._pool()) is not None:
+            pool.append(self)

@@ -77,7 +77,7 @@ class Scanner(NamedTuple):
             size = room * min(total, FIRST_BYTES) + longest
             buffers = ScanBuffers(projection, settings, False, len(rows), longest, size, room)
         if projection.prefixes:
-            buffers.select_names()
+            buffers.select_names(projection)
         return buffers
 
 

@@ -1,14 +1,17 @@
 """Scans and blocks reuse their buffers, and what is known about the projected names."""
 
+import gc
 import sys
+import weakref
 
 import numpy as np
 import pytest
 from numba import config
 
+from tocsin import Matcher
 from tocsin.index.api.projection import Projection
 from tocsin.index.events.decoding.block_builder import BlockBuilder
-from tocsin.index.events.decoding.scan_buffers import POOLED_RECORD_BYTES, POOLED_RECORDS
+from tocsin.index.events.decoding.scan_buffers import POOLED_RECORD_BYTES, POOLED_RECORDS, ScanBuffers
 from tocsin.index.events.decoding.scanners import JSON_SCANNER
 from tocsin.index.events.event_block import NO_TIME
 from tocsin.index.primitives.columns.byte_rows import ByteRows
@@ -50,3 +53,32 @@ def test_a_block_returns_its_buffers_without_python_code_that_could_swallow_an_i
     sys.setprofile(before)
     assert calls == []
     assert scanned([RECORD], projection).arrays is arrays
+
+
+@pytest.fixture
+def without_collector():
+    gc.collect()
+    gc.disable()
+    yield
+    gc.enable()
+
+
+@pytest.mark.parametrize("prefixes", [(), ("p",)])
+def test_idle_buffers_are_freed_with_their_projection(prefixes, without_collector):
+    projection = Projection(frozenset("a"), frozenset(prefixes))
+    scanned([RECORD], projection)
+    [[idle]] = [list(map(weakref.ref, pool)) for pool in projection.buffer_pools.values()]
+    del projection
+    assert idle() is None
+
+
+@pytest.mark.parametrize("events", [1, 1000])
+def test_a_matcher_does_not_keep_the_buffers_of_its_earlier_attributes(events, without_collector):
+    def count_buffers():
+        return sum(type(one) is ScanBuffers for one in gc.get_objects())
+
+    matcher, before = Matcher(), count_buffers()
+    for number in range(20):
+        matcher.add(f"s{number}", f"f{number} = 1")
+        assert len(matcher.match_many([b'{"f0": 1}'] * events)[0]) == 1
+    assert 0 < count_buffers() - before <= 4  # the last four projections are cached
