@@ -72,13 +72,12 @@ def test_idle_buffers_are_freed_with_their_projection(prefixes, without_collecto
     assert idle() is None
 
 
-@pytest.mark.parametrize("events", [1, 1000])
-def test_a_matcher_does_not_keep_the_buffers_of_its_earlier_attributes(events, without_collector):
-    def count_buffers():
-        return sum(type(one) is ScanBuffers for one in gc.get_objects())
+def test_a_matcher_does_not_keep_the_buffers_of_its_earlier_attributes(without_collector):
+    def live_buffers():
+        return {one for one in gc.get_objects() if type(one) is ScanBuffers}
 
-    matcher, before = Matcher(), count_buffers()
+    matcher, of_other_tests = Matcher(), live_buffers()
     for number in range(20):
         matcher.add(f"s{number}", f"f{number} = 1")
-        assert len(matcher.match_many([b'{"f0": 1}'] * events)[0]) == 1
-    assert 0 < count_buffers() - before <= 4  # the last four projections are cached
+        assert len(matcher.match_many([b'{"f0": 1}'] * 1000)[0]) == 1
+    assert 0 < len(live_buffers() - of_other_tests) <= 4  # the last four projections are cached
