@@ -25,6 +25,7 @@ RELEASED_COMMITS = {
     "61d05308": "0.6.0",
     "5a8af5b9": "0.7.0",
     "32a97d15": "0.8.0",
+    "1f5c5dc1": "0.9.0",
 }
 """Every released commit and its version, oldest first. The tests of compatibility and of upgrades cover them all."""
 
