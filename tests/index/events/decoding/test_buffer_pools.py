@@ -15,6 +15,7 @@ from tocsin.index.events.decoding.scan_buffers import POOLED_RECORD_BYTES, POOLE
 from tocsin.index.events.decoding.scanners import JSON_SCANNER
 from tocsin.index.events.event_block import NO_TIME
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.schemas.limits import DEFAULT_LIMITS
 
 pytestmark = pytest.mark.skipif(config.DISABLE_JIT, reason="the scanners run only when compiled")
@@ -55,16 +56,9 @@ def test_a_block_returns_its_buffers_without_python_code_that_could_swallow_an_i
     assert scanned([RECORD], projection).arrays is arrays
 
 
-@pytest.fixture
-def without_collector():
-    gc.collect()
-    gc.disable()
-    yield
-    gc.enable()
-
-
 @pytest.mark.parametrize("prefixes", [(), ("p",)])
-def test_idle_buffers_are_freed_with_their_projection(prefixes, without_collector):
+@no_garbage_collection()
+def test_idle_buffers_are_freed_with_their_projection(prefixes):
     projection = Projection(frozenset("a"), frozenset(prefixes))
     scanned([RECORD], projection)
     [[idle]] = [list(map(weakref.ref, pool)) for pool in projection.buffer_pools.values()]
@@ -72,7 +66,8 @@ def test_idle_buffers_are_freed_with_their_projection(prefixes, without_collecto
     assert idle() is None
 
 
-def test_a_matcher_does_not_keep_the_buffers_of_its_earlier_attributes(without_collector):
+@no_garbage_collection()
+def test_a_matcher_does_not_keep_the_buffers_of_its_earlier_attributes():
     def live_buffers():
         return {one for one in gc.get_objects() if type(one) is ScanBuffers}
 
